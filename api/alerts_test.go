@@ -41,6 +41,7 @@ var metricName = regexp.MustCompile(`\bcoord_[a-z0-9_]+`)
 // TestAlertsAndDashboards: each metric that an alert or a dashboard names exists, each alert has its runbook, and promtool,
 // where it is installed, accepts the rules, their tests, and every expression of the dashboards.
 func TestAlertsAndDashboards(t *testing.T) {
+	testenv.Long(t)
 	testenv.NeedProcesses(t)
 	names := knownMetrics(t)
 	var expressions []string

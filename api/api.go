@@ -23,7 +23,8 @@
 //	access         who calls, and who may; auth checks the secrets of sessions, and guard is shared with the other front ends
 //	headers        the headers of coord; conditions, cors and poll have the standard ones
 //	problem        the response to an error
-//	memory         what a request that waits, or whose client is slow, counts for; sharedbody has large values
+//	memory         what a request that waits, or whose client is slow, counts for
+//	sharedbody     large responses are built once; build has the turns for those that can't be shared
 //
 // The routes:
 //
@@ -48,6 +49,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/protocol/budget"
 	"github.com/coord-kv/coord/internal/protocol/platform"
 	"github.com/coord-kv/coord/op"
 )
@@ -136,7 +138,7 @@ type Limits frontend.Limits
 // DefaultLimits returns the defaults.
 func DefaultLimits() Limits {
 	return Limits{
-		Conns: 16_384, Requests: 4096, Watches: 10_000, BodyBytes: 64 << 20, AnswerBytes: 64 << 20,
+		Conns: 16_384, Requests: 4096, Watches: 10_000, BodyBytes: budget.DefaultBodies, AnswerBytes: budget.DefaultAnswers,
 		Subscriptions: 250_000, PipelinedRequests: 16_384, ConnRate: 5000, ConnRequests: 1024, ConnWatches: 10_000,
 		HeaderBytes: 16 << 10, HeaderTimeout: 5 * time.Second, BodyTimeout: 30 * time.Second, IdleTimeout: 2 * time.Minute,
 		RequestTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second, PollMax: 10 * time.Minute,

@@ -11,6 +11,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/memory"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/front/audit"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/protocol/condition"
@@ -37,38 +38,38 @@ func backupRoute() route {
 	return rt
 }
 
-// backupLevel returns the consistency of a backup. A member that can't write to its directory soon stops confirming reads. If so many
-// voters are in that state that nothing can be committed, their memory may have the last copy of the data.
-func (c *call) backupLevel() op.Level {
+// backupLevel returns the consistency of a backup. A member that can't write confirms no read, and its state may be old. It sends that state
+// unless another member serves, because its memory may have the last copy of the data.
+func (c *call) backupLevel() (op.Level, error) {
 	st := c.s.backend.Status()
-	s, ok := c.s.backend.(surveyor)
+	s, ok := c.s.backend.(frontend.Surveyor)
 	if !ok || !slices.ContainsFunc(st.Conditions, isUnwritable) {
-		return op.Linearizable
+		return op.Linearizable, nil
 	}
-	ctx, cancel := context.WithTimeout(c.r.Context(), time.Second)
+	if !slices.ContainsFunc(st.Members, func(m op.MemberStatus) bool { return !m.Self && !m.Learner }) {
+		return op.Eventual, nil
+	}
+	ctx, cancel := context.WithTimeout(c.r.Context(), electionPatience)
 	defer cancel()
-	if reported, _ := s.Survey(ctx); othersMayCommit(st.Members, reported) {
-		return op.Linearizable
+	for ctx.Err() == nil {
+		reported, _ := s.Survey(ctx)
+		for _, m := range st.Members {
+			if conditions, responded := reported[m.ID]; responded && !slices.ContainsFunc(conditions, keepsFromServing) {
+				return 0, op.Errorf(op.Starting, "this member can't write, and may lack the latest writes; %s serves, so take the backup there", m.Name)
+			}
+		}
+		wakeup.Sleep(ctx, electionPatience/6)
 	}
-	return op.Eventual
+	return op.Eventual, nil
 }
 
-func isUnwritable(c op.MemberCondition) bool { return c.Kind == condition.DirectoryMoved.ID }
+// electionPatience outlasts an election, in which no member serves.
+const electionPatience = 3 * time.Second
 
-// othersMayCommit reports whether the other voters are a majority, without those that report that they can't write. A voter that has
-// reported nothing may be at work behind a broken link.
-func othersMayCommit(members []op.MemberStatus, reported map[uint64][]op.MemberCondition) bool {
-	voters, intact := 0, 0
-	for _, m := range members {
-		if m.Learner {
-			continue
-		}
-		voters++
-		if !m.Self && !slices.ContainsFunc(reported[m.ID], isUnwritable) {
-			intact++
-		}
-	}
-	return 2*intact > voters
+func isUnwritable(c op.MemberCondition) bool { return c.Name == condition.DirectoryMoved.Name }
+
+func keepsFromServing(c op.MemberCondition) bool {
+	return c.Kind == condition.NotServing.ID || isUnwritable(c)
 }
 
 func (c *call) sendBackup() error {
@@ -76,7 +77,11 @@ func (c *call) sendBackup() error {
 	if !ok {
 		return op.Errorf(op.Unsupported, "this service doesn't support backups")
 	}
-	v, err := c.viewFor(c.backupLevel())
+	level, err := c.backupLevel()
+	if err != nil {
+		return err
+	}
+	v, err := c.viewFor(level)
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,6 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/base/deadline"
 	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/frontend"
@@ -43,11 +42,11 @@ type call struct {
 	arg        string        // the node's path, or the variables of the URL, such as {id}, joined by slashes
 	q          bind.Query
 	body       []byte
-	held       int64 // bytes of the body that are counted in the pool Bodies
-	counted    bool  // the request is counted in the pool Requests
-	keyed      bool  // the request carries an idempotency key
-	weak       bool  // the response shows a state that isn't linearizable
-	weakTag    bool  // If-Match has a weak ETag
+	held       int64          // bytes of the body that are counted in the pool Bodies
+	counted    *frontend.Pool // in which the request is counted; may be nil
+	keyed      bool           // the request carries an idempotency key
+	weak       bool           // the response shows a state that isn't linearizable
+	weakTag    bool           // If-Match has a weak ETag
 	waited     time.Duration
 	bodyOver   bool // the body was read to its end, or timed out
 	replied    bool
@@ -60,6 +59,9 @@ type call struct {
 
 	values    [6]string // of the response's headers, see setHeader
 	ownValues int       // number of values in use
+
+	weight   int  // see weigh
+	building bool // the call has a turn to build its response
 
 	answerBytes int64       // see takeAnswer
 	shed        atomic.Bool // the member needs the memory of the state that the call holds; other goroutines set it
@@ -155,10 +157,10 @@ func (c *call) run() (err error) {
 			err = errPanic
 		}
 	}()
-	if err := c.checkHeaderSize(); err != nil {
+	allowed, unknown := c.find()
+	if err := cmp.Or(c.checkPlace(), c.checkHeaderSize()); err != nil {
 		return err
 	}
-	allowed, unknown := c.find()
 	if err := c.admit(); err != nil {
 		return err
 	}
@@ -189,14 +191,14 @@ func (c *call) run() (err error) {
 		return err
 	}
 	defer c.releaseMemory()
+	defer c.endBuild()
 	if err := c.readBody(); err != nil {
 		return err
 	}
 	if !c.route.uncounted { // counted only after the body has arrived: a slow sender shouldn't use up the limit
-		if err := c.s.frontend.Requests.Take(c.who.Client, 1); err != nil {
+		if err := c.count(); err != nil {
 			return err
 		}
-		c.counted = true
 	}
 	if c.route.lasts {
 		return cmp.Or(c.serveWhileAdmitted(), c.overBudget)
@@ -207,11 +209,11 @@ func (c *call) run() (err error) {
 // releaseMemory releases the body, and stops counting the request. Requests that may wait for a long time call it before they
 // wait.
 func (c *call) releaseMemory() {
-	if c.counted {
-		c.s.frontend.Requests.Give(c.who.Client, 1)
+	if c.counted != nil {
+		c.counted.Give(c.who.Client, 1)
 	}
 	c.s.frontend.Bodies.Give(c.who.Client, c.held)
-	c.counted = false
+	c.counted = nil
 	c.held = 0
 	c.body = nil
 }
@@ -310,10 +312,11 @@ func (c *call) readBody() error {
 	if c.r.ContentLength > limit {
 		return c.tooLarge(c.r.ContentLength, limit)
 	}
-	if err := c.s.frontend.Uploads.Take(c.who.Client, 1); err != nil {
+	pool, err := c.takeOne(c.s.frontend.Uploads)
+	if err != nil {
 		return err
 	}
-	defer c.s.frontend.Uploads.Give(c.who.Client, 1)
+	defer pool.Give(c.who.Client, 1)
 	c.body, err = c.readAll(limit)
 	return err
 }
@@ -390,6 +393,9 @@ type meteredBody struct {
 
 func (m meteredBody) Read(p []byte) (int, error) {
 	n, err := m.r.Read(p)
+	if m.c.hasFreeBody() {
+		return n, err
+	}
 	if full := m.c.s.frontend.Bodies.Take(m.c.who.Client, int64(n)); full != nil {
 		return 0, full
 	}
@@ -458,19 +464,23 @@ func (c *call) respondJSON(status int, v any) { c.respondBytes(status, encode.Ma
 const countedBody = 2048
 
 func (c *call) write(status int, contentType []string, body []byte) {
+	c.writeHeader(status, contentType, len(body))
+	c.w.Write(body)
+}
+
+func (c *call) writeHeader(status int, contentType []string, length int) {
+	c.endBuild()
 	c.replied = true
 	c.w.Header()["Content-Type"] = contentType
-	if len(body) > countedBody || c.r.Method == http.MethodHead {
-		c.setHeader("Content-Length", strconv.Itoa(len(body)))
+	if length > countedBody || c.r.Method == http.MethodHead {
+		c.setHeader("Content-Length", strconv.Itoa(length))
 	}
 	c.w.WriteHeader(status)
-	c.w.Write(body)
 }
 
 // withTimeout returns the context of the request with a time limit of RequestTimeout.
 func (c *call) withTimeout() (context.Context, context.CancelFunc) {
-	p := deadline.New(c.r.Context(), c.s.limits.RequestTimeout)
-	return p, p.End
+	return context.WithTimeout(c.r.Context(), c.s.limits.RequestTimeout)
 }
 
 // view returns a state that is as fresh as the caller asks, and sets the headers that show how fresh it is. All parameters of the

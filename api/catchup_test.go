@@ -2,11 +2,16 @@ package api
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/watch"
 )
 
 // TestManyCatchUp: many watches that catch up at the same time all get every event, and one that starts with the current
@@ -38,6 +43,49 @@ func TestManyCatchUp(t *testing.T) {
 		defer c.conn.Close()
 		if got := strings.Count(c.message(), `"path":"/app/n`); got != nodes {
 			t.Errorf("the state has %d", got)
+		}
+	})
+}
+
+// TestInitialStatesWaitUnread: WebSocket watches that wait for their turn hold no nodes, which nothing would count.
+func TestInitialStatesWaitUnread(t *testing.T) {
+	inBubble(t, Limits{}, func(b *bubble) {
+		const nodes, clients = 1000, 20
+		var all []op.Op
+		for i := range nodes {
+			all = append(all, set(fmt.Sprintf("/app/n%d", i), "x"))
+		}
+		b.write(all...)
+		var conns []*binConn
+		for range clients {
+			c := b.wsDial(frame.Subprotocol)
+			defer c.ws.Close()
+			c.plain()
+			conns = append(conns, c)
+		}
+		busy := make(chan struct{})
+		for range runtime.GOMAXPROCS(0) {
+			go b.s.frontend.CatchUp(frontend.ManyEvents, func() { <-busy })
+		}
+		allocated := func() uint64 {
+			synctest.Wait()
+			var m runtime.MemStats
+			runtime.ReadMemStats(&m)
+			return m.TotalAlloc
+		}
+		before := allocated()
+		for _, c := range conns {
+			c.send(&frame.Watch{ID: 2, Path: "/app", Scope: watch.Subtree, Start: frame.FromInitial})
+		}
+		if each := (allocated() - before) / clients; each > 50*nodes {
+			t.Errorf("a watch that waits has allocated %d bytes, want much less than its %d nodes take", each, nodes)
+		}
+		close(busy)
+		for _, c := range conns {
+			next[*frame.Watching](c)
+			if page := next[*frame.Initial](c); len(page.Nodes) != nodes {
+				t.Errorf("the first page has %d nodes", len(page.Nodes))
+			}
 		}
 	})
 }

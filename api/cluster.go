@@ -32,11 +32,6 @@ func status[Out any](r spec.Route[spec.None, Out], f func(*op.Status) (*Out, err
 // takes about a second.
 const quorumWait = 3 * time.Second
 
-// surveyor is a Backend that can fetch the conditions of the other members.
-type surveyor interface {
-	Survey(ctx context.Context) (reported map[uint64][]op.MemberCondition, silent []uint64)
-}
-
 // showHealth reports the health of the cluster, from this member's status, the conditions of the others, and whether a
 // linearizable read succeeds.
 func (c *call) showHealth(in *spec.HealthWait) error {
@@ -46,7 +41,7 @@ func (c *call) showHealth(in *spec.HealthWait) error {
 	var reported map[uint64][]op.MemberCondition
 	var silent []uint64
 	var surveying sync.WaitGroup
-	if s, ok := c.s.backend.(surveyor); ok {
+	if s, ok := c.s.backend.(frontend.Surveyor); ok {
 		surveying.Go(func() { reported, silent = s.Survey(ctx) })
 	}
 	_, _, err := c.s.backend.View(ctx, op.ReadOptions{Level: op.Linearizable})

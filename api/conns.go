@@ -1,40 +1,26 @@
 package api
 
 import (
-	"fmt"
 	"net"
-	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/metrics"
-	"github.com/coord-kv/coord/internal/front/rest/problem"
-	"github.com/coord-kv/coord/internal/protocol/encode"
 )
 
 // listen returns a listener that limits the connections of each client.
 func (s *Server) listen(ln net.Listener, tls bool) net.Listener {
 	l := &frontend.Listener{
-		Listener: ln, Conns: s.frontend.Conns, Bytes: frontend.HTTPConnBytes, LossTimeout: s.limits.WriteTimeout, Inspect: s.zooKeeperWarning(),
+		Listener: ln, Conns: s.frontend.Conns, Spare: &s.frontend.Spare, Bytes: frontend.HTTPConnBytes,
+		LossTimeout: s.limits.WriteTimeout, Inspect: s.zooKeeperWarning(),
 	}
 	l.Count = func(by int) {
 		s.conns.add(by, 0)
 		s.metrics.AddConnections(tls, by)
 	}
-	if !tls { // a TLS client would take a plain answer for a port without TLS
-		l.Refuse, l.ReadFirst = refuseConn, true
-	}
 	return meteringListener{l, s}
-}
-
-// refuseConn answers on a connection over the limit, whatever its request is.
-func refuseConn(conn net.Conn, err error) {
-	p := problem.New(err, false)
-	body := encode.Marshal(p)
-	fmt.Fprintf(conn, "HTTP/1.1 %d %s\r\nConnection: close\r\nRetry-After: %d\r\nContent-Type: application/problem+json\r\n"+
-		"Content-Length: %d\r\n\r\n%s", p.Status, http.StatusText(p.Status), p.RetryAfter, len(body), body)
 }
 
 // zooKeeperWarning returns a function that logs clients whose first byte is that of ZooKeeper's handshake, and of neither HTTP nor

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -11,6 +12,8 @@ import (
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/rest/bind"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -18,10 +21,17 @@ import (
 
 // follow keeps the session alive while the recipe waits, and ends the connection's context with the session.
 func (x *conn) follow(ttl time.Duration) {
-	x.ttl, x.due = ttl, time.Now().Add(ttl/3)
+	x.ttl.Store(int64(ttl))
+	x.due = time.Now().Add(ttl / 3)
+	x.retimed = make(chan struct{}, 1)
 	x.stop = x.c.s.backend.FollowSession(x.ID, func(s fsm.SessionChange) {
 		if s.Ended {
 			x.end(handler.ErrSessionEnded)
+		} else if x.ttl.Swap(int64(s.Timeout)) != int64(s.Timeout) {
+			select {
+			case x.retimed <- struct{}{}:
+			default:
+			}
 		}
 	})
 }
@@ -35,17 +45,30 @@ func (x *conn) followOwn() error {
 	return err
 }
 
+// TTL returns the timeout of the session.
+func (x *conn) TTL() time.Duration { return time.Duration(x.ttl.Load()) }
+
 // RenewAt implements handler.Renewer.
-func (x *conn) RenewAt() time.Time { return x.due }
+//
+// A session that the request names may be about to expire, so a wait begins with a keep-alive. That one isn't awaited: the member
+// reports it until a leader has confirmed it.
+func (x *conn) RenewAt() (time.Time, <-chan struct{}) {
+	if !x.waited && !x.granted && x.secret == "" && x.TTL() != 0 {
+		x.c.s.backend.KeepAliveLater(x.ID, func(error) {}, nil)
+	}
+	x.waited = true
+	return x.due, x.retimed
+}
 
 // Renew sends a keep-alive. It ignores errors other than the end of the session, because the next keep-alive may succeed.
 func (x *conn) Renew(ctx context.Context) error {
-	x.due = time.Now().Add(x.ttl / 3)
-	if x.ttl == 0 {
+	ttl := x.TTL()
+	if ttl == 0 {
 		x.due = time.Now().Add(time.Hour)
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, x.ttl/3)
+	x.due = time.Now().Add(ttl / 3)
+	ctx, cancel := context.WithTimeout(ctx, ttl/3)
 	defer cancel()
 	_, err := x.c.s.backend.KeepAlive(ctx, x.ID)
 	if errors.Is(err, &op.Error{Code: op.SessionExpired}) {
@@ -58,34 +81,45 @@ func (x *conn) Renew(ctx context.Context) error {
 	return nil
 }
 
-// ownSession returns the metadata of a session that was opened for one lock or candidate, and ends with it.
-func ownSession(dir string) []byte { return []byte("coord: for " + dir) }
+// forRequest begins the metadata of a session that was opened for a request. It ends with its last grant.
+const forRequest = "coord: for "
 
 // join connects to the session of the request. Without one, it opens a lease for dir. All parameters must have been read before.
 //
 // The connection makes a claim, so the caller must pass the result of its recipe to conclude. hold is as for BeginClaim.
 func (c *call) join(dir string, ttl time.Duration, hold bool) (*conn, error) {
-	x, err := c.sessionFor(dir, ttl)
-	if err == nil {
-		x.BeginClaim(hold)
+	x, err := c.namedSession(ttl)
+	if err != nil {
+		return nil, err
 	}
-	return x, err
+	if err := x.beginAcquiring(dir, ttl, hold); err != nil {
+		x.close()
+		return nil, err
+	}
+	return x, nil
+}
+
+// beginAcquiring is the second half of join, after namedSession.
+func (x *conn) beginAcquiring(dir string, ttl time.Duration, hold bool) error {
+	if x.ID == 0 {
+		if err := x.openFor(dir, ttl); err != nil {
+			return err
+		}
+	}
+	x.BeginClaim(hold)
+	return nil
 }
 
 // conclude returns nil if the client gets what a recipe has acquired. Otherwise it removes all that the request has left. err is
-// the error of the recipe.
+// the error of the handler.
 func (x *conn) conclude(err error) error {
-	granted := err == nil
-	if granted && x.Connected().Err() == nil {
-		err = x.Deliver()
-	}
-	if err == nil && x.Connected().Err() == nil { // again, because Deliver may have taken a round trip
+	if err == nil && x.Connected().Err() == nil {
 		return nil
 	}
 	if x.secret != "" {
 		x.closeOwn()
 	} else {
-		x.Undelivered(granted)
+		x.Undelivered(x.granted)
 	}
 	return cmp.Or(err, x.Connected().Err())
 }
@@ -101,7 +135,8 @@ func (x *conn) closeOwn() {
 	}
 }
 
-func (c *call) sessionFor(dir string, ttl time.Duration) (*conn, error) {
+// namedSession connects to the session that the request names, or to none.
+func (c *call) namedSession(ttl time.Duration) (*conn, error) {
 	id, err := c.session()
 	if err != nil {
 		return nil, err
@@ -112,29 +147,30 @@ func (c *call) sessionFor(dir string, ttl time.Duration) (*conn, error) {
 	if err := c.q.Done(); err != nil {
 		return nil, err
 	}
-	if id == 0 {
-		return c.openFor(dir, ttl)
-	}
 	x := c.newConn(id)
+	if id == 0 {
+		return x, nil
+	}
 	return x, x.followOwn()
 }
 
-func (c *call) openFor(dir string, ttl time.Duration) (*conn, error) {
-	o := &op.OpenSession{Timeout: ttl, Name: frontend.Label(dir), Metadata: ownSession(dir), Lease: true}
+func (x *conn) openFor(dir string, ttl time.Duration) error {
+	o := &op.OpenSession{Timeout: ttl, Name: frontend.Label(dir), Metadata: []byte(forRequest + dir), Lease: true}
 	if o.Timeout == 0 {
 		o.Timeout = op.DefaultSessionTimeout
 	}
 	secret := bind.NewSecret(&o.Secret)
-	ctx, cancel := c.withTimeout()
+	ctx, cancel := x.c.withTimeout()
 	defer cancel()
-	res := c.submit(ctx, &op.Request{Op: o})
+	res := x.c.submit(ctx, &op.Request{Op: o})
 	if res.Err != nil {
-		return nil, res.Err
+		return res.Err
 	}
-	x := c.newConn(res.Session.ID)
+	x.ID = res.Session.ID
 	x.follow(time.Duration(res.Session.Timeout) * time.Millisecond)
 	x.secret = secret
-	return x, nil
+	x.waited = false // in this lease
+	return nil
 }
 
 // Connected returns a context that ends with the request.
@@ -142,58 +178,82 @@ func (x *conn) Connected() context.Context { return x.c.r.Context() }
 
 func (x *conn) Waiting(int) {}
 
-func (x *conn) Lease(renew string) spec.Lease {
-	if renew == "" && x.secret != "" {
-		renew = "/v1/leases/" + x.ID.String() + "/keepalive"
+// Grant implements handler.Acquirer. The time that it reports counts from a keep-alive after the grant. A lease that the request
+// has just opened needs none.
+func (x *conn) Grant(urls handler.URLs) (lease spec.Lease, err error) {
+	x.granted = true
+	if err = x.Connected().Err(); err == nil {
+		err = x.Deliver()
 	}
-	return spec.Lease{Session: x.ID, Secret: x.secret, ExpiresIn: spec.Duration(x.ttl), Renew: renew}
+	if err != nil {
+		return lease, err
+	}
+	ttl := x.TTL()
+	if x.waited || x.secret == "" {
+		keepAlive := x.c.s.backend.KeepAlive
+		if b, ok := x.c.s.backend.(frontend.UrgentKeeper); ok {
+			keepAlive = b.KeepAliveNow
+		}
+		ctx, cancel := x.c.withTimeout()
+		defer cancel()
+		x.due = time.Now().Add(ttl / 3)
+		if ttl, err = keepAlive(ctx, x.ID); err != nil {
+			return lease, handler.ReadError(err)
+		}
+	}
+	lease = spec.Lease{Session: x.ID, Secret: x.secret, ExpiresIn: spec.Duration(ttl)}
+	lease.Renew, lease.Release = x.urls(urls, x.secret != "")
+	return lease, nil
+}
+
+func (x *conn) urls(u handler.URLs, ownLease bool) (renew, release string) {
+	return u.For(x.ID, ownLease, x.Guard.StateVersion() >= stateversion.GrantTokens)
 }
 
 // Resume returns false, because a request can't continue an earlier one.
-func (x *conn) Resume(func(op.Zxid) error) (bool, error) { return false, nil }
+func (x *conn) Resume(func(*lock.Participant) bool, func(op.Zxid) error) (bool, error) {
+	return false, nil
+}
 
 // Withdraw does nothing, because a wait ends with its request.
 func (x *conn) Withdraw(_ string, token op.Zxid) (op.Zxid, bool, error) {
 	return token, false, nil
 }
 
-func (x *conn) Drop(dir string) {
-	if err := x.abandon(dir); err != nil {
+// Drop implements handler.Acquirer.
+//
+// The client has the secret of such a session, and another of its threads may acquire something in it at any moment. The state
+// machine refuses to close a session that has only nodes of other claims, so a new claim makes the close conditional.
+func (x *conn) Drop() {
+	if x.ID == 0 {
+		return
+	}
+	s, err := x.c.findSession(x.ID, op.Eventual)
+	if err != nil || !bytes.HasPrefix(s.Metadata, []byte(forRequest)) || s.EphemeralCount() > 0 {
+		return
+	}
+	claim := handler.NewClaim(x.Guard)
+	if err := x.endSession(false, claim); err != nil && err.Outcome != op.Decided {
 		x.c.s.log.Debug("couldn't end a session, which will expire", "session", x.ID.String(), "error", err)
 	}
 }
 
-// DropSession ends a session that was opened for dir.
-func (x *conn) DropSession(id op.SessionID, dir string) {
+// DropSession is Drop for another session.
+func (x *conn) DropSession(id op.SessionID) {
 	other := x.c.newConn(id)
 	defer other.close()
-	other.Drop(dir)
+	other.Drop()
 }
 
 // Confirm sends a keep-alive, and returns the session's timeout after the leader has confirmed it.
 func (x *conn) Confirm(ctx context.Context) (time.Duration, error) {
-	_, err := x.c.s.backend.KeepAlive(ctx, x.ID)
-	return x.ttl, handler.ReadError(err)
+	ttl, err := x.c.s.backend.KeepAlive(ctx, x.ID)
+	return ttl, handler.ReadError(err)
 }
 
 // TimeLeft returns the time until a session expires without a keep-alive; nil if that is unknown.
 func (x *conn) TimeLeft(ctx context.Context, id op.SessionID) *spec.Duration {
 	return x.c.timeLeft(ctx, id)
-}
-
-// abandon ends the session if it was opened for dir. This releases what it holds.
-func (x *conn) abandon(dir string) error {
-	if x.ID == 0 {
-		return nil
-	}
-	s, err := x.c.findSession(x.ID, op.Eventual)
-	if err != nil || string(s.Metadata) != string(ownSession(dir)) {
-		return err
-	}
-	if err := x.endSession(false, x.Claim()); err != nil {
-		return err
-	}
-	return nil
 }
 
 // endSession ends the session. If it is killed and not closed by its owner, nodes with a TTL stay for that time. A stale member

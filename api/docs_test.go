@@ -2,7 +2,6 @@ package api
 
 import (
 	"bufio"
-
 	"io"
 	"net"
 	"net/http"
@@ -13,34 +12,29 @@ import (
 	"time"
 )
 
-const docs = "../docs/api-rules.md"
-
-// TestDocs runs every example of docs/api-rules.md, in order, and compares what it answers with what the page says. "…" matches
-// anything; of the headers after -i those that are shown must be there.
-func TestDocs(t *testing.T) {
-	page, err := os.ReadFile(docs)
+// TestTour runs the curl commands of testdata/tour.txt in order, and compares each response with the lines after its command.
+// "…" matches anything. Of the headers after -i, those that are shown must be there.
+func TestTour(t *testing.T) {
+	tour, err := os.ReadFile("testdata/tour.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
 	f := newFixture(t, func(c *Config) { c.Limits.Bookmark = 100 * time.Millisecond })
 	shell := &shell{f: f, vars: map[string]string{}}
 	ran := 0
-	for _, block := range strings.Split(string(page), "```console\n")[1:] {
-		block, _, _ = strings.Cut(block, "```")
-		for _, example := range strings.Split("\n"+block, "\n$ ")[1:] {
-			command, want, _ := strings.Cut(example, "\n")
-			shell.run(t, command, strings.TrimRight(want, "\n"))
-			ran++
-		}
+	for _, example := range strings.Split("\n"+string(tour), "\n$ ")[1:] {
+		command, want, _ := strings.Cut(example, "\n")
+		shell.run(t, command, strings.TrimRight(want, "\n"))
+		ran++
 	}
 	if ran < 30 {
 		t.Errorf("only %d examples were found", ran)
 	}
 }
 
-// TestDocsHeaders: the page and the OpenAPI document have the same Coord- headers.
+// TestDocsHeaders: docs/api-rules.md and the OpenAPI document have the same Coord- headers.
 func TestDocsHeaders(t *testing.T) {
-	page, err := os.ReadFile(docs)
+	page, err := os.ReadFile("../docs/api-rules.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +55,7 @@ func TestDocsHeaders(t *testing.T) {
 	}
 }
 
-// shell runs curl commands as far as the page uses curl.
+// shell runs curl commands as far as the tour uses curl.
 type shell struct {
 	f    *fixture
 	vars map[string]string

@@ -1,13 +1,16 @@
 package api
 
 import (
+	"crypto/tls"
 	"io"
 	"net"
+	"net/http"
 	"net/netip"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/coord-kv/coord/internal/base/memnet"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/test/testenv"
 )
@@ -15,10 +18,12 @@ import (
 // fillUp lets other clients take everything of a pool until empty is called.
 func fillUp(p *frontend.Pool) (empty func()) {
 	held := make(map[frontend.Client]int64)
-	for i := byte(1); p.Share() > 0; i++ {
-		client, n := frontend.ClientAt(netip.AddrFrom4([4]byte{192, 0, 2, i})), p.Share()
+	for i, n := byte(1), p.Total; n > 0; i++ {
+		client := frontend.ClientAt(netip.AddrFrom4([4]byte{192, 0, 2, i}))
 		if p.TryTake(client, n) {
 			held[client] = n
+		} else {
+			n /= 2
 		}
 	}
 	return func() {
@@ -28,18 +33,79 @@ func fillUp(p *frontend.Pool) (empty func()) {
 	}
 }
 
-// TestReadiness: a member isn't ready if a new client couldn't be served, and is again when it could.
-func TestReadiness(t *testing.T) {
+// TestVitalRequestsPassLimits: whichever pool other clients have filled, probes, keep-alives, releases and the operator get through.
+// Each request has a new connection.
+func TestVitalRequestsPassLimits(t *testing.T) {
 	f := newFixture(t)
-	for _, p := range []*frontend.Pool{f.s.frontend.Requests, f.s.frontend.Uploads, f.s.frontend.Bodies} {
-		empty := fillUp(p)
-		if r := f.send("GET", "/readyz", ""); r.StatusCode != 503 || !strings.Contains(string(r.body), "[-] serving: no more "+p.Unit) {
-			t.Errorf("without %s: %s %s", p.Unit, r.Status, r.body)
+	pools := f.s.frontend
+	for name, fill := range map[string]func() (empty func()){
+		"requests":    func() func() { return fillUp(pools.Requests) },
+		"uploads":     func() func() { return fillUp(pools.Uploads) },
+		"bodies":      func() func() { return fillUp(pools.Bodies) },
+		"connections": func() func() { return fillUp(pools.Conns) },
+		"memory":      func() func() { return fillWithConns(pools) },
+	} {
+		lease := f.leaseOf()
+		f.must("POST", "/v1/locks/"+name, "", lease...)
+		eventually(t, "the end of all connections", func() bool { return pools.Conns.Usage().Used == 0 })
+		empty := fill()
+		if r := f.send("PUT", "/v1/nodes/a", "x"); r.code() != "overloaded" {
+			t.Errorf("without %s, a write got %s %s", name, r.Status, r.body)
 		}
-		f.must("GET", "/livez", "")
+		for _, path := range []string{"/livez", "/readyz", "/metrics", "/v1/cluster", "/v1/sessions"} {
+			f.must("GET", path, "")
+		}
+		f.must("PUT", "/v1/cluster/limits", `{"session_max":"1h"}`)
+		f.must("PUT", "/v1/leases/"+strings.TrimPrefix(lease[0], "Coord-Session: ")+"/keepalive", "", lease[1])
+		f.must("DELETE", "/v1/locks/"+name, "", lease...)
 		empty()
-		f.must("GET", "/readyz", "")
 	}
+}
+
+// TestVitalBodiesAreCounted: a client can't stall any number of bodies by sending them to a vital route.
+func TestVitalBodiesAreCounted(t *testing.T) {
+	f := newFixture(t)
+	defer fillUp(f.s.frontend.Uploads)()
+	defer fillUp(f.s.frontend.Vital)()
+	if r := f.send("PUT", "/v1/cluster/limits", `{"session_max":"1h"}`); r.code() != "overloaded" {
+		t.Errorf("a body beyond both limits got %s %s, want overloaded", r.Status, r.body)
+	}
+}
+
+// TestSparePlaceWithTLS: at the limit of connections, a probe is answered, another request gets the reason, and neither keeps its place.
+func TestSparePlaceWithTLS(t *testing.T) {
+	f := newFixture(t)
+	cert, roots := selfSigned(t)
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	go f.s.ServeTLS(t.Context(), ln, &tls.Config{Certificates: []tls.Certificate{cert}})
+	defer fillUp(f.s.frontend.Conns)()
+	for _, http2 := range []bool{false, true} {
+		client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: http2}}
+		for path, want := range map[string]string{"/livez": "ok\n", "/v1/nodes/": "(option max-connections)", "/v1/ws": "(option max-connections)"} {
+			r, err := client.Get("https://" + ln.Addr().String() + path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			body, _ := io.ReadAll(r.Body)
+			r.Body.Close()
+			if !strings.Contains(string(body), want) {
+				t.Errorf("%s with %s got %s, want %q", path, r.Proto, body, want)
+			}
+			eventually(t, "the end of the connection", func() bool { return metric(t, f.s, `coord_connections{transport="http"}`) == 0 })
+		}
+	}
+}
+
+// fillWithConns fills the pool Memory, with the part that only connections get.
+func fillWithConns(pools *frontend.Frontend) (empty func()) {
+	pipes := memnet.Listen(&net.UnixAddr{Name: "pipe"})
+	go pipes.Dial()
+	conn, _ := (&frontend.Listener{Listener: pipes, Conns: pools.Conns}).Accept()
+	conn.(*frontend.Conn).Resize(pools.Memory.Total)
+	return func() { conn.Close() }
 }
 
 // TestUnwantedBody: a response doesn't wait for a body that nobody will read.
@@ -80,7 +146,7 @@ func TestSilentUploads(t *testing.T) {
 	answer := make([]byte, 1000)
 	n, _ := conn.Read(answer)
 	if text := string(answer[:n]); !strings.HasPrefix(text, "HTTP/1.1 429 ") || !strings.Contains(text, "Retry-After: 1\r\n") ||
-		!strings.Contains(text, "127.0.0.2 has used up its share of "+strconv.Itoa(4)) {
+		!strings.Contains(text, "127.0.0.2 has reached its per-client limit of "+strconv.Itoa(4)) {
 		t.Errorf("the client that has too many got %s", text)
 	}
 }

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"io"
 
+	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/audit"
 	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/protocol/budget"
 )
 
 // NewGuard returns what all front ends of a member share: the pools that limit clients, the check of credentials, and
@@ -17,7 +19,8 @@ func NewGuard(c Config) *access.Guard {
 	l := c.Limits
 	pools := frontend.New(frontend.Config{
 		Backend: c.Backend, Conns: l.Conns, ConnsPerIP: l.ConnsPerIP, ConnRate: l.ConnRate, Requests: l.Requests, Polls: l.Watches,
-		Watches: l.Subscriptions, PipelinedRequests: l.PipelinedRequests, BodyBytes: l.BodyBytes, AnswerBytes: l.AnswerBytes,
+		Watches: l.Subscriptions, PipelinedRequests: l.PipelinedRequests,
+		Budget:           budget.For(memory.Available(), budget.Options{Bodies: l.BodyBytes, Answers: l.AnswerBytes}),
 		ZooKeeperWatches: zooKeeperWatches, Super: c.Super, AllowedHosts: c.AllowedHosts, Logger: c.Logger, Refused: c.Metrics.Rejected,
 	})
 	pools.AllowHostsBy(c.AllowsHost)

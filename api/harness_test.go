@@ -161,12 +161,40 @@ func (f *fixture) must(method, target, body string, headers ...string) *response
 // Validation against the OpenAPI document.
 
 var openAPIDoc = sync.OnceValues(func() (*openapi3.T, error) {
-	doc, err := openapi3.NewLoader().LoadFromData(openAPI())
+	var tree any
+	decoder := json.NewDecoder(bytes.NewReader(openAPI()))
+	decoder.UseNumber()
+	if err := decoder.Decode(&tree); err != nil {
+		return nil, err
+	}
+	closeObjects(tree)
+	closed, err := json.Marshal(tree)
+	if err != nil {
+		return nil, err
+	}
+	doc, err := openapi3.NewLoader().LoadFromData(closed)
 	if err != nil {
 		return nil, err
 	}
 	return doc, doc.Validate(context.Background(), openapi3.IsOpenAPI31OrLater())
 })
+
+// closeObjects forbids unknown fields in each schema. The document allows them in responses, but the tests must notice one that it lacks.
+func closeObjects(v any) {
+	switch v := v.(type) {
+	case []any:
+		for _, x := range v {
+			closeObjects(x)
+		}
+	case map[string]any:
+		for _, x := range v {
+			closeObjects(x)
+		}
+		if v["properties"] != nil && v["additionalProperties"] == nil {
+			v["additionalProperties"] = false
+		}
+	}
+}
 
 // conform validates a response against the OpenAPI document, and also the request unless it was refused.
 func conform(t testing.TB, s *Server, req *http.Request, reqBody []byte, resp *http.Response, body []byte) {

@@ -15,6 +15,7 @@ import (
 	"github.com/coord-kv/coord/internal/front/rest/bind"
 	"github.com/coord-kv/coord/internal/front/rest/router"
 	"github.com/coord-kv/coord/internal/protocol/encode"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -179,7 +180,7 @@ func (c *call) requestHash() (h [16]byte) {
 		sum.Write([]byte(s))
 	}
 	part(c.r.Method)
-	part(router.SentPath(c.r.URL))
+	part(c.keyedPath())
 	part(c.r.URL.RawQuery)
 	for _, name := range [...]string{"If-Match", "If-None-Match", "Coord-Fencing-Token"} {
 		value := strings.Join(c.r.Header[name], ",")
@@ -191,6 +192,15 @@ func (c *call) requestHash() (h [16]byte) {
 	part(string(c.body))
 	copy(h[:], sum.Sum(nil))
 	return h
+}
+
+// keyedPath returns the path as coord's own clients write it, because a retry may arrive through a proxy that encodes it in another way.
+func (c *call) keyedPath() string {
+	if c.s.guard.StateVersion() < stateversion.KeysIgnoreEncoding {
+		return router.SentPath(c.r.URL)
+	}
+	r := c.route.spec
+	return r.URL(strings.SplitN(c.arg, "/", strings.Count(r.Path, "{"))...)
 }
 
 // Answer headers.

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
@@ -183,5 +185,24 @@ func TestForceWithKey(t *testing.T) {
 	}
 	if r := f.must("GET", "/v1/nodes/elections/e?children&data", ""); !strings.Contains(string(r.body), `\"owner\":\"c\"`) {
 		t.Errorf("a retry has removed the later leader: %s", r.body)
+	}
+}
+
+// A retry may arrive through a proxy that encodes its path in another way.
+func TestKeyAndEncoding(t *testing.T) {
+	f := newFixture(t)
+	f.administer(&op.SetLevel{Level: stateversion.KeysIgnoreEncoding})
+	for first, retry := range map[string]string{
+		"/v1/queues/a%2Cb/items":       "/v1/queues/a,b/items",
+		"/v1/nodes/%C3%A4?sequence=n-": "/v1/nodes/%c3%a4?sequence=n-",
+	} {
+		f.must("PUT", "/v1/nodes/%C3%A4", "")
+		key := "Idempotency-Key: " + first
+		if a, b := f.must("POST", first, "x", key), f.send("POST", retry, "x", key); string(a.body) != string(b.body) {
+			t.Errorf("%s gets %s, and its retry as %s gets %s", first, a.body, retry, b.body)
+		}
+	}
+	if r := f.send("POST", "/v1/queues/a%252Cb/items", "x", "Idempotency-Key: /v1/queues/a%2Cb/items"); r.code() != "key_mismatch" {
+		t.Errorf("the key of another queue gets %s; want key_mismatch", r.body)
 	}
 }

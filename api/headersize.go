@@ -97,12 +97,18 @@ func (c *meteredConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// meterHeaders is the ConnState of an http.Server, which calls it with StateClosed or StateHijacked after the last read.
-func meterHeaders(conn net.Conn, state http.ConnState) {
+// metered returns the meteredConn below a connection of an http.Server. The administration socket has none.
+func metered(conn net.Conn) (*meteredConn, bool) {
 	if wrapper, ok := conn.(interface{ NetConn() net.Conn }); ok { // of TLS, or of the fast path
 		conn = wrapper.NetConn()
 	}
 	c, ok := conn.(*meteredConn)
+	return c, ok
+}
+
+// meterHeaders is the ConnState of an http.Server, which calls it with StateClosed or StateHijacked after the last read.
+func meterHeaders(conn net.Conn, state http.ConnState) {
+	c, ok := metered(conn)
 	if !ok {
 		return
 	}

@@ -10,20 +10,13 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/past"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/internal/protocol/history"
 	"github.com/coord-kv/coord/op"
 )
-
-// journaling is a Backend that may have a journal.
-type journaling interface{ Journal() history.Journal }
-
-// journalFinder is a Backend that can ask the other members about their journals.
-type journalFinder interface {
-	FurtherJournal(ctx context.Context, path string, recursive bool) (member string, horizon history.Moment)
-}
 
 // withPast calls use with a reader of the history up to v, and frees its memory afterwards.
 func (c *call) withPast(v *fsm.View, use func(*past.Reader) error) error {
@@ -35,10 +28,10 @@ func (c *call) withPast(v *fsm.View, use func(*past.Reader) error) error {
 		return err
 	}}
 	r.Memory = int(max(1, c.s.frontend.Answers.Alone()-c.s.frontend.AnswerCost(pageMemory)) / 4 * 3)
-	if b, ok := c.s.backend.(journaling); ok {
+	if b, ok := c.s.backend.(frontend.JournalKeeper); ok {
 		r.Journal = b.Journal()
 	}
-	if b, ok := c.s.backend.(journalFinder); ok {
+	if b, ok := c.s.backend.(frontend.JournalFinder); ok {
 		r.Further = b.FurtherJournal
 	}
 	err := use(r)

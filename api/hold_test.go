@@ -79,6 +79,14 @@ func (h *holder) want(event string) {
 	}
 }
 
+// begins expects this event, with any token.
+func (h *holder) begins(event string) {
+	h.t.Helper()
+	if got := h.next(); !strings.HasPrefix(got, event+" ") {
+		h.t.Fatalf("got %q, not %s with a token", got, event)
+	}
+}
+
 // until polls a lock or election until the response contains the text.
 func (f *fixture) until(t *testing.T, target, text string) {
 	t.Helper()
@@ -212,11 +220,12 @@ func TestHoldElection(t *testing.T) {
 	c.want("waiting 2")
 	f.must("POST", "/v1/elections/boss/transfer?to=c", "")
 	a.want("lost broken")
-	if got := c.next(); !strings.HasPrefix(got, "elected ") {
-		t.Fatalf("c: %s", got)
-	}
+	c.want("waiting 1")
+	b.want("waiting 2")
+	f.until(t, "/v1/elections/boss", `"resigning":true`)
+	a.conn.Close()
+	c.begins("elected")
 	f.until(t, "/v1/elections/boss", `"candidate":"c"`)
-	b.want("waiting 1")
 	c.conn.Close()
 	if got := b.next(); !strings.HasPrefix(got, "elected ") {
 		t.Fatalf("b: %s", got)

@@ -43,6 +43,6 @@ func TestManyLeasesRefused(t *testing.T) {
 
 		b.m.tell(func() { b.m.unproven = true })
 		renew(2, "504", "timeout")
-		renew(2, "429", "share") // the first two still wait in the member
+		renew(2, "429", "per-client limit") // the first two still wait in the member
 	})
 }

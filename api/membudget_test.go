@@ -19,7 +19,7 @@ func TestAnswerBudget(t *testing.T) {
 	inBubble(t, Limits{AnswerBytes: 2 * frontend.LargeAnswer}, func(b *bubble) {
 		b.write(set("/app/large", strings.Repeat("x", frontend.LargeAnswer)), set("/app/small", "x"))
 		slow := b.ask("/v1/nodes/app?depth=0").head()
-		for _, target := range []string{"/v1/nodes/app?depth=0", "/v1/nodes/app?children&data", "/v1/watch/app?since=0", "/v1/nodes/app/large"} {
+		for _, target := range []string{"/v1/nodes/app?depth=9", "/v1/nodes/app?children&data", "/v1/watch/app?since=0", "/v1/nodes/app/large"} {
 			if got := b.ask(target).body(); !strings.HasPrefix(got, "429 ") || !strings.Contains(got, `"code":"overloaded"`) {
 				t.Errorf("%s: %.200s", target, got)
 			}

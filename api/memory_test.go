@@ -133,3 +133,15 @@ func TestStreamsCountInBytes(t *testing.T) {
 		t.Errorf("a stream with a path of 10,000 bytes counts as %d, want 60,000 to 70,000", used)
 	}
 }
+
+// TestRefusedPollLeavesRoom: a client whose long poll is refused doesn't keep its connection, which a health check may need.
+func TestRefusedPollLeavesRoom(t *testing.T) {
+	f := newFixture(t)
+	defer fillUp(f.s.frontend.Polls)()
+	conn := f.dialUnbuffered()
+	fmt.Fprint(conn, "GET /v1/watch/a HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	r, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil || r.Header.Get("Retry-After") == "" || !r.Close {
+		t.Errorf("got %+v and %v, want a refusal that closes the connection", r, err)
+	}
+}

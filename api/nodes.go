@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"slices"
 
@@ -34,7 +35,8 @@ func (c *call) readNode(in *spec.NodeRead) error {
 	case in.Raw || f == spec.Raw:
 		c.respondRaw(res.Data)
 	case len(res.Data) >= frontend.LargeAnswer:
-		return c.respondShared(o, res)
+		b := c.shareContent(fmt.Sprintf("%q %#v", c.arg, *res.Stat), func() []byte { return c.appendRead(o, res) })
+		return c.respondShared(jsonType, b, int64(len(res.Data)), nil)
 	default:
 		c.respondBytes(http.StatusOK, c.appendRead(o, res))
 	}
@@ -80,22 +82,29 @@ func (c *call) readSubtree(in *spec.SubtreePage) error {
 func (c *call) readACL(in *spec.NodePath) error { return c.list(&op.GetACL{Path: in.Path}) }
 
 // list answers with the result of the read o, which may be long.
-func (c *call) list(o op.Op) (err error) {
+func (c *call) list(o op.Op) error {
 	v, err := c.view()
 	if err != nil {
 		return err
 	}
-	var body []byte
-	c.s.frontend.CatchUp(handler.Listed(v, o), func() {
-		var res *op.Result
-		if res, err = c.readFrom(v, o); err == nil {
-			body = c.appendRead(o, res)
+	b, err := c.shareRead(v, c.arg, "", func(v *fsm.View) (*sharedBody, error) {
+		if err := c.weigh(handler.Listed(v, o)); err != nil {
+			return nil, err
 		}
+		res := v.Read(o, c.who.Auth)
+		if res.Err != nil {
+			return nil, res.Err
+		}
+		if err := c.weighData(&res); err != nil {
+			return nil, err
+		}
+		return &sharedBody{bytes: c.appendRead(o, &res)}, nil
 	})
-	if err == nil {
-		c.respondBytes(http.StatusOK, body)
+	if err != nil {
+		return err
 	}
-	return err
+	c.s.metrics.SampleRead(o, c.who.Client)
+	return c.respondShared(jsonType, b, frontend.WholeState, nil)
 }
 
 // statBytes is the approximate length of a response without its path and data.

@@ -57,3 +57,24 @@ func TestOpenAPIHasNoUnusedComponents(t *testing.T) {
 		}
 	}
 }
+
+// TestOpenAPIAllowsNewFields: a response with a further field is valid, also where it must match only one of several schemas.
+func TestOpenAPIAllowsNewFields(t *testing.T) {
+	doc, err := openapi3.NewLoader().LoadFromData(openAPI())
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := newFixture(t)
+	f.must("PUT", "/v1/nodes/a", "x")
+	schema := doc.Paths.Value("/v1/nodes/{path}").Get.Responses.Status(200).Value.Content["application/json"].Schema.Value
+	for _, query := range []string{"", "?children", "?depth=1", "?acl", "?quota"} {
+		var body map[string]any
+		if err := json.Unmarshal(f.must("GET", "/v1/nodes/a"+query, "").body, &body); err != nil {
+			t.Fatal(err)
+		}
+		body["added_later"] = true
+		if err := schema.VisitJSON(body); err != nil {
+			t.Errorf("%q: %v", query, err)
+		}
+	}
+}

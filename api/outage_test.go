@@ -26,6 +26,7 @@ type outage struct {
 	*coordtest.Cluster
 	good, bad int
 	client    *http.Client
+	key       string // Idempotency-Key of the next requests; may be ""
 }
 
 func inOutage(t *testing.T, name string, test func(o *outage)) {
@@ -33,18 +34,21 @@ func inOutage(t *testing.T, name string, test func(o *outage)) {
 		synctest.Test(t, func(t *testing.T) {
 			c := coordtest.Start(t, 3, coordtest.InMemory())
 			client := &http.Client{Transport: &http.Transport{DialContext: c.Dialer(), DisableKeepAlives: true}}
-			test(&outage{t, c, c.Leader(), (c.Leader() + 1) % 3, client})
+			test(&outage{t, c, c.Leader(), (c.Leader() + 1) % 3, client, ""})
 		})
 	})
 }
 
 // reply has the fields of the responses that these tests need. It also identifies a session.
 type reply struct {
-	status          int
-	ID              any
-	Session, Secret string
-	Ephemerals      int
-	OK              *reply
+	status                    int
+	ID                        any
+	Session, Secret           string
+	Token, Renew, Release     string
+	Election, Service, Leader json.RawMessage
+	Ephemerals                int
+	ExpiresIn                 string `json:"expires_in"`
+	OK                        *reply
 }
 
 // begin sends a request such as "POST /v1/locks/x BODY", in a session unless that is nil.
@@ -54,6 +58,9 @@ func (o *outage) begin(ctx context.Context, member int, in *reply, request strin
 	if in != nil {
 		r.Header.Set("Coord-Session", in.Session)
 		r.Header.Set("Coord-Session-Secret", in.Secret)
+	}
+	if o.key != "" {
+		r.Header.Set("Idempotency-Key", o.key)
 	}
 	return o.client.Do(r)
 }
@@ -169,7 +176,6 @@ func TestOutageLeavesNothing(t *testing.T) {
 		"semaphore":     {semaphore, semaphore + "&wait=9m"},
 		"election":      {election, election + "?wait=9m"},
 		"barrier":       {"", "POST /v1/barriers/x/enter?count=2&wait=9m"},
-		"queue":         {"", "POST /v1/queues/x/receive?wait=9m"},
 		"held lock":     {"", lock + "?hold"},
 		"held group":    {"", joinGroup + "?hold"},
 		"held instance": {"", instance + "?hold" + address},

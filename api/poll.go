@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"hash/maphash"
 	"net/http"
 	"strconv"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/rest/bind"
 	"github.com/coord-kv/coord/internal/protocol/encode"
@@ -45,27 +47,29 @@ func (w *watching) servePoll() error {
 	}
 	w.setPosition()
 	w.c.allowWrite()
-	w.c.respondBytes(http.StatusOK, w.appendPoll(nil, events))
+	next := append(encode.AppendZxid([]byte{','}, "next", w.pos), '}', '\n')
+	if err := w.c.respondShared(jsonType, w.encoded(events, "poll", w.appendPoll), frontend.WholeState, next); err != nil {
+		return err
+	}
 	if len(events) > 0 {
 		w.c.s.metrics.Delivered(events[0].Zxid, w.live)
 	}
 	return nil
 }
 
+// appendPoll appends the response up to its position, which differs between watches with the same events.
 func (w *watching) appendPoll(b []byte, events []frame.Event) []byte {
 	b = append(b, '{')
 	if w.page != nil {
 		b = append(encode.AppendNodes(append(b, `"nodes":`...), w.page.Nodes), ',')
 	}
-	b = append(b, `"events":`...)
-	w.c.s.frontend.CatchUp(len(events), func() { b = w.appendEvents(b, events) })
-	return append(encode.AppendZxid(append(b, ','), "next", w.pos), '}', '\n')
+	return w.appendEvents(append(b, `"events":`...), events)
 }
 
 // poll returns the next events, or none if the wait ends first. With an initial state, it returns immediately.
 func (w *watching) poll() ([]op.Event, error) {
 	if w.page != nil {
-		return nil, w.complete()
+		return nil, cmp.Or(w.complete(), w.c.weighData(w.page))
 	}
 	events, err := w.await()
 	if len(events) > 0 {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/handler"
@@ -53,7 +54,9 @@ func (c *call) topMissing(path string) string {
 func (c *call) writeProblem(err error) op.Code {
 	p := c.newProblem(err)
 	p.Instance = "urn:coord:request:" + c.id()
-	p.Leader = c.s.leaderName()
+	if !strings.HasPrefix(c.r.URL.Path, spec.ListElections.Path) { // there, clients would take it for the leader of the election
+		p.Leader = c.s.leaderName()
+	}
 	h := c.w.Header()
 	if p.RetryAfter > 0 {
 		h.Set("Retry-After", strconv.Itoa(p.RetryAfter))

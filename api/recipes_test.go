@@ -13,8 +13,8 @@ func TestHoldBarrier(t *testing.T) {
 	a := f.follow(t, "/v1/barriers/step/enter?count=2&hold")
 	f.until(t, "/v1/barriers/step/round", `"members":1`)
 	b := f.follow(t, "/v1/barriers/step/enter?count=2&hold")
-	a.want("entered")
-	b.want("entered")
+	a.begins("entered")
+	b.begins("entered")
 	f.until(t, "/v1/barriers/step/round", `"round":`)
 	done := make(chan *response, 1)
 	go func() { done <- f.send("POST", "/v1/barriers/step/enter?count=1&wait=10m", "") }() // of the next round
@@ -57,9 +57,9 @@ func TestWaiting(t *testing.T) {
 func TestHoldMembership(t *testing.T) {
 	f := newFixture(t)
 	a := f.followed(t, "PUT", "/v1/groups/workers/members/a?hold")
-	a.want("joined")
+	a.begins("joined")
 	b := f.followed(t, "PUT", "/v1/groups/workers/members/b?hold")
-	b.want("joined")
+	b.begins("joined")
 	f.until(t, "/v1/groups/workers", `"id":"b"`)
 	a.conn.Close()
 	f.until(t, "/v1/groups/workers", `"members":[{"id":"b"`)
@@ -98,10 +98,25 @@ func TestItemLease(t *testing.T) {
 	}
 	f.must("DELETE", again.Ack, "")
 	w := f.follow(t, "/v1/queues/jobs/receive?wait=10m")
-	f.until(t, "/v1/sessions", `"id":`)
+	f.awaitIdle()
 	w.conn.Close()
 	f.until(t, "/v1/sessions", `"sessions":[]`)
 	f.until(t, "/v1/queues/jobs", `"length":0`)
+}
+
+// TestOtherToken: only the token of its receipt acknowledges an item.
+func TestOtherToken(t *testing.T) {
+	f := newFixture(t)
+	f.must("POST", "/v1/queues/jobs/items", "one")
+	var in struct{ Ack string }
+	json.Unmarshal(f.must("POST", "/v1/queues/jobs/receive?ttl=5m", "").body, &in)
+	item, _, _ := strings.Cut(in.Ack, "?")
+	for _, token := range []string{"0", "1", "999"} {
+		if r := f.send("DELETE", item+"?token="+token, ""); r.StatusCode < 400 {
+			t.Fatalf("the token %s has acknowledged %s", token, in.Ack)
+		}
+	}
+	f.must("DELETE", in.Ack, "")
 }
 
 // TestLargeItem: an item may be larger than what a transaction may read.

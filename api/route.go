@@ -17,6 +17,7 @@ type route struct {
 	uncounted   bool       // Limits.Requests doesn't count it, because it may wait for a long time or must always be answered
 	lasts       bool       // it may wait for a long time, or hold something
 	unthrottled bool       // the rate of an account doesn't apply, because it keeps something alive or ends it
+	vital       bool       // see isVital
 	ignoresKey  bool       // see ignoringKey
 	unchecked   bool       // see keepingAlive
 }
@@ -44,6 +45,7 @@ func newMessages(routes []route) map[string]ws.Message {
 func bySpec(routes []route) map[*spec.Info]*route {
 	all := map[*spec.Info]*route{}
 	for _, rt := range routes {
+		rt.vital = isVital(&rt)
 		all[rt.spec] = &rt
 	}
 	return all

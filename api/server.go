@@ -17,6 +17,7 @@ import (
 	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/audit"
 	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/internal/front/rest/fastpath"
 	"github.com/coord-kv/coord/internal/front/rest/router"
@@ -51,6 +52,8 @@ type Server struct {
 	console  map[string]*router.Route // by path
 	conns    connCounts
 	shared   sharedBodies
+	idle     handler.Idle
+	builds   chan struct{} // has a place for each large response that is being built
 	settings []Setting
 	examine  func(context.Context)
 
@@ -75,7 +78,7 @@ func New(c Config) (*Server, error) {
 		guard: c.Guard, frontend: c.Guard.Frontend(), audit: c.Guard.Audit(),
 		version: c.Version, platform: c.Platform, servedBy: []string{c.Name}, settings: c.Settings, examine: c.Examine,
 		origins: http.NewCrossOriginProtection(), pages: map[string]bool{}, ids: rand.Text()[:8],
-		development: c.Development, noFastPath: c.NoFastPath,
+		development: c.Development, noFastPath: c.NoFastPath, builds: make(chan struct{}, maxBuilds()),
 	}
 	s.vitals = &vitals.Recorder{Member: s.backend, Metrics: s.metrics, Now: s.now, Renamed: s.guard.Renamed}
 	for _, origin := range c.AllowedOrigins {

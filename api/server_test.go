@@ -207,6 +207,7 @@ func TestSlowHeader(t *testing.T) {
 // TestConnectionLimits: connections above the limit get an error and are closed. Closing a connection frees its slot.
 func TestConnectionLimits(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Limits.Conns, c.Limits.ConnsPerIP = 10, 3 })
+	const request = "GET /v1/nodes/ HTTP/1.1\r\nHost: localhost\r\n\r\n"
 	dial := func() net.Conn {
 		conn, err := net.Dial("tcp", f.addr)
 		if err != nil {
@@ -215,7 +216,7 @@ func TestConnectionLimits(t *testing.T) {
 		return conn
 	}
 	ask := func(conn net.Conn) int {
-		io.WriteString(conn, "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
+		io.WriteString(conn, request)
 		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err != nil {
 			return 0
@@ -231,7 +232,8 @@ func TestConnectionLimits(t *testing.T) {
 		}
 	}
 	extra := dial()
-	answer, _ := io.ReadAll(extra) // a request could make the member reset the connection
+	io.WriteString(extra, request)
+	answer, _ := io.ReadAll(extra)
 	for _, want := range []string{" 429 ", "application/problem+json", `"code":"overloaded"`, "(option max-connections-per-ip)"} {
 		if !strings.Contains(string(answer), want) {
 			t.Errorf("the fourth connection got %q, without %q", answer, want)

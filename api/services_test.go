@@ -79,14 +79,14 @@ func TestHoldInstance(t *testing.T) {
 		return f.followed(t, "PUT", target+"\n\n"+`{"address":"10.0.0.1","port":80}`)
 	}
 	a := put("/v1/services/web/instances/a?hold")
-	a.want("registered")
+	a.begins("registered")
 	f.must("PATCH", "/v1/services/web/instances/a", `{"status":"critical"}`)
 	f.until(t, "/v1/services/web", `"status":"critical"`)
 	if r := f.send("PUT", "/v1/services/web/instances/a?hold", `{"address":"10.0.0.1","port":80}`); r.code() != "node_exists" {
 		t.Errorf("%s", r.body)
 	}
 	b := put("/v1/services/web/instances/a?hold&replace")
-	b.want("registered")
+	b.begins("registered")
 	a.want("lost broken")
 	a.want("EOF")
 	f.must("PATCH", "/v1/services/web/instances/a", `{"status":"passing"}`) // an operator's status outlives the registration
@@ -108,7 +108,7 @@ func TestHoldInstance(t *testing.T) {
 func TestHoldIsNotCounted(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Limits.Requests = 2 })
 	for _, id := range []string{"a", "b", "c", "d"} {
-		f.followed(t, "PUT", "/v1/services/web/instances/"+id+"?hold\n\n"+`{"address":"10.0.0.1","port":80}`).want("registered")
+		f.followed(t, "PUT", "/v1/services/web/instances/"+id+"?hold\n\n"+`{"address":"10.0.0.1","port":80}`).begins("registered")
 	}
 }
 
@@ -119,8 +119,53 @@ func TestHoldInstanceInSession(t *testing.T) {
 	f.must("POST", "/v1/sessions", `{"ttl":"30s","secret":"AAAAAAAAAAAAAAAAAAAAAA"}`)
 	a := f.followed(t, "PUT", "/v1/services/web/instances/a?hold\nCoord-Session: s-1\nCoord-Session-Secret: AAAAAAAAAAAAAAAAAAAAAA\n\n"+
 		`{"address":"10.0.0.1","port":80}`)
-	a.want("registered")
+	a.begins("registered")
 	a.conn.Close()
 	f.until(t, "/v1/services/web", `"instances":[]`)
 	f.until(t, "/v1/sessions", `"id":"s-1"`)
+}
+
+// TestReportOfReplacedInstance: what a replaced instance reports under its lease doesn't affect its successor.
+func TestReportOfReplacedInstance(t *testing.T) {
+	f := newFixture(t)
+	const target, secret = "/v1/services/web/instances/a", "AAAAAAAAAAAAAAAAAAAAAA"
+	f.must("PUT", target, `{"address":"10.0.0.1","port":80,"ttl":"1m","secret":"`+secret+`"}`)
+	f.must("PUT", target+"?replace", `{"address":"10.0.0.2","port":80,"ttl":"1m"}`)
+	r := f.send("PATCH", target, `{"status":"critical"}`, "Coord-Session: s-1", "Coord-Session-Secret: "+secret)
+	if now := f.must("GET", target, ""); r.code() != "not_holder" || !strings.Contains(string(now.body), `"status":"passing"`) {
+		t.Errorf("the report got %s, and the successor is %s; want not_holder and passing", r.body, now.body)
+	}
+}
+
+// TestRepeatedReplace: a late retry of a registration doesn't replace the instance that has replaced it.
+func TestRepeatedReplace(t *testing.T) {
+	f := newFixture(t)
+	const target = "/v1/services/web/instances/a?replace"
+	const first = `{"address":"10.0.0.1","port":80,"ttl":"1m","secret":"AAAAAAAAAAAAAAAAAAAAAA"}`
+	f.must("PUT", target, first, "Idempotency-Key: k")
+	f.must("PUT", target, `{"address":"10.0.0.2","port":80,"ttl":"1m"}`)
+	retry := f.send("PUT", target, first, "Idempotency-Key: k")
+	if now := string(f.must("GET", "/v1/services/web/instances/a", "").body); retry.code() != "node_exists" || !strings.Contains(now, "10.0.0.2") {
+		t.Errorf("the retry got %q, and the instance is %s", retry.code(), now)
+	}
+}
+
+// TestKeyedRemovalOfNothing: a key doesn't change the error, and the repetition leaves a later member alone.
+func TestKeyedRemovalOfNothing(t *testing.T) {
+	f := newFixture(t)
+	const target = "/v1/groups/g/members/a"
+	first := f.send("DELETE", target, "", "Idempotency-Key: k")
+	f.must("PUT", target+"?ttl=1m", "")
+	retry := f.send("DELETE", target, "", "Idempotency-Key: k")
+	if first.code() != "no_node" || retry.code() != "no_node" {
+		t.Errorf("the request got %q and its retry %q, want no_node", first.code(), retry.code())
+	}
+	f.must("DELETE", target, "")
+}
+
+// TestKeyedRemovalByOperator: a key would keep the request from ending the override.
+func TestKeyedRemovalByOperator(t *testing.T) {
+	if got := newFixture(t).send("DELETE", "/v1/services/web/instances/a", "", "Idempotency-Key: k").code(); got != "bad_request" {
+		t.Errorf("the request got %q, want bad_request", got)
+	}
 }

@@ -2,83 +2,173 @@ package api
 
 import (
 	"net/http"
+	"runtime"
+	"strconv"
 	"sync"
+	"weak"
 
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/op"
 )
 
-// sharedBodies has the JSON of the large values that are being sent. Behind a proxy, many programs read the same configuration at
-// once. With a copy for each, the slow ones would use up the share of their neighbours.
+// sharedBodies has large responses, so that each is built and counted once, however many requests one change wakes.
+//
+// The pointers are weak: a body that nobody is sending is garbage, and needs neither a limit nor a timer. Until the next collection,
+// it still serves the requests that were woken last.
 type sharedBodies struct {
 	mu  sync.Mutex
-	all map[bodyKey]*sharedBody
+	all map[bodyKey]weak.Pointer[bodySlot]
 }
 
-// bodyKey has all that a body depends on: the stat has the zxid of the value. With the client, none is charged for another's readers.
+// bodyKey identifies the requests that may share a body.
 type bodyKey struct {
-	client frontend.Client
-	path   string
-	stat   op.Stat
+	route   *route
+	request string // all parameters that the body depends on
+	rights  string // see fsm.View.Grantees; "" if each caller has read the content with its own rights
 }
 
+// bodySlot has the newest body for a key.
+type bodySlot struct {
+	mu   sync.Mutex // is held during a build
+	body *sharedBody
+}
+
+// sharedBody is a response, or a part of one.
 type sharedBody struct {
-	readers int // guarded by sharedBodies.mu
-
-	build sync.Once // sets the others
 	bytes []byte
-	taken int64 // of Answers
-	err   error
+	slot  *bodySlot // keeps it from being collected while the body has readers; nil if the body isn't shared
+	tag   *op.Stat  // from which the ETag is made, if there is one
+
+	// Only if it was built from a state, with the rights of one caller:
+	state  *fsm.View
+	rights string
+
+	mu      sync.Mutex
+	readers map[frontend.Client]int
+	payer   frontend.Client // one of readers
+	taken   int64           // of Answers, in the name of payer
 }
 
-func (s *sharedBodies) join(k bodyKey) *sharedBody {
+func (s *sharedBodies) slot(k bodyKey) *bodySlot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if slot := s.all[k].Value(); slot != nil {
+		return slot
+	}
 	if s.all == nil {
-		s.all = map[bodyKey]*sharedBody{}
+		s.all = map[bodyKey]weak.Pointer[bodySlot]{}
 	}
-	if s.all[k] == nil {
-		s.all[k] = new(sharedBody)
-	}
-	s.all[k].readers++
-	return s.all[k]
+	slot := new(bodySlot)
+	s.all[k] = weak.Make(slot)
+	runtime.AddCleanup(slot, s.forget, k)
+	return slot
 }
 
-// leave reports whether the caller was the last reader.
-func (s *sharedBodies) leave(k bodyKey) (last bool) {
+func (s *sharedBodies) forget(k bodyKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.all[k].readers--
-	last = s.all[k].readers == 0
-	if last {
+	if s.all[k].Value() == nil { // otherwise the key has a new slot
 		delete(s.all, k)
 	}
-	return last
 }
 
-// respondShared responds to the read of a large value.
-func (c *call) respondShared(o *op.Get, res *op.Result) error {
-	f, k := c.s.frontend, bodyKey{c.who.Client, c.arg, *res.Stat}
-	body := c.s.shared.join(k)
-	defer func() {
-		if c.s.shared.leave(k) {
-			f.Answers.Give(k.client, body.taken)
-		}
-	}()
-	body.build.Do(func() {
-		var least int64
-		least, body.err = f.TakeAnswer(k.client, len(res.Data)) // a response without room isn't built
-		if body.err != nil {
-			return
-		}
-		body.bytes = c.appendRead(o, res)
-		f.Answers.Give(k.client, least)
-		body.taken, body.err = f.TakeAnswer(k.client, len(body.bytes))
-	})
-	if body.err != nil {
-		return body.err
+// shareContent returns the encoding of something that the caller has read with its own rights. content must identify it for ever.
+func (c *call) shareContent(content string, encode func() []byte) *sharedBody {
+	slot := c.s.shared.slot(bodyKey{route: c.route, request: content})
+	slot.mu.Lock()
+	defer slot.mu.Unlock()
+	if slot.body == nil {
+		c.s.frontend.CatchUp(frontend.ManyEvents, func() { slot.body = &sharedBody{bytes: encode(), slot: slot} })
 	}
-	defer c.hold(int64(len(res.Data)))()
-	c.write(http.StatusOK, jsonType, body.bytes)
+	return slot.body
+}
+
+// shareRead returns the body that build makes of the subtree at dir, in the state v or a newer one. It must depend only on that
+// state, the URL, variant and the caller's rights. Errors aren't shared.
+//
+// One build runs at a time for a key, and uses the newest state. It therefore serves all requests that have waited for it, although
+// constant writes give each of them another v.
+func (c *call) shareRead(v *fsm.View, dir, variant string, build func(*fsm.View) (*sharedBody, error)) (*sharedBody, error) {
+	defer c.endBuild()
+	if size, _ := v.Usage(dir); size.Nodes < frontend.ManyEvents && size.Bytes < frontend.LargeAnswer {
+		return build(v)
+	}
+	request := strconv.Quote(c.arg) + variant + "?" + c.q.Without("since", "wait")
+	slot := c.s.shared.slot(bodyKey{c.route, request, v.Grantees(c.who.Auth)})
+	slot.mu.Lock()
+	defer slot.mu.Unlock()
+	newest, _, err, ok := c.s.backend.ViewNow(op.ReadOptions{Level: op.Eventual, MinZxid: v.Zxid()})
+	if !ok || err != nil {
+		newest = v
+	}
+	b := slot.body
+	fresh := b != nil && (b.state == newest || b.state.Zxid() > v.Zxid())
+	if !fresh || b.state.Grantees(c.who.Auth) != b.rights { // a rule may have changed since v
+		if b, err = build(newest); err != nil {
+			return nil, err
+		}
+		b.state, b.rights = newest, newest.Grantees(c.who.Auth)
+		b.slot, slot.body = slot, b
+	}
+	c.setZxid(b.state.Zxid())
+	return b, nil
+}
+
+// join counts the caller as a reader until leave is called. Only the first reader needs room in its share of Answers. When it leaves,
+// another one takes over, so that no client pays for the slow readers of others.
+func (b *sharedBody) join(f *frontend.Frontend, client frontend.Client) (leave func(), err error) {
+	if len(b.bytes) < frontend.LargeAnswer {
+		return func() {}, nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.readers) == 0 {
+		if b.taken, err = f.TakeAnswer(client, len(b.bytes)); err != nil {
+			return nil, err
+		}
+		b.payer, b.readers = client, map[frontend.Client]int{}
+	}
+	b.readers[client]++
+	return func() { b.leave(f.Answers, client) }, nil
+}
+
+func (b *sharedBody) leave(answers *frontend.Pool, client frontend.Client) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.readers[client]--
+	if b.readers[client] > 0 {
+		return
+	}
+	delete(b.readers, client)
+	if client != b.payer {
+		return
+	}
+	for next := range b.readers {
+		answers.Move(client, next, b.taken)
+		b.payer = next
+		return
+	}
+	answers.Give(client, b.taken)
+}
+
+// respondShared responds with b, followed by tail. held is as for hold.
+func (c *call) respondShared(contentType []string, b *sharedBody, held int64, tail []byte) error {
+	if c.route.lasts && c.revoked() != nil {
+		return nil // serveWhileAdmitted answers
+	}
+	leave, err := b.join(c.s.frontend, c.who.Client)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	if len(b.bytes) >= frontend.LargeAnswer {
+		defer c.hold(held)()
+	}
+	c.writeHeader(http.StatusOK, contentType, len(b.bytes)+len(tail))
+	c.w.Write(b.bytes)
+	if len(tail) > 0 {
+		c.w.Write(tail)
+	}
 	return nil
 }

@@ -26,6 +26,7 @@ import (
 // position. If the stream can't continue from the position that the client has sent, lost is the reason. serveEvents sends it in a
 // message, because an EventSource doesn't show the status of a response to its page.
 func (w *watching) serveEvents(lost error) error {
+	w.c.endBuild()
 	h := w.c.w.Header()
 	h["Content-Type"] = []string{string(eventFormat)}
 	h["X-Accel-Buffering"] = []string{"no"} // otherwise nginx would delay messages
@@ -67,7 +68,11 @@ func (w *watching) retryLater(err error) {
 
 // follow writes the initial state, and then events as they happen.
 func (w *watching) follow() error {
-	if err := w.send([]byte("retry: 1000\n\n")); err != nil {
+	first := []byte("retry: 1000\n\n")
+	if w.from == "" && !w.initial { // without an id, an EventSource would reconnect at a later "now", and miss changes
+		first = appendID([]byte("retry: 1000\n"), w.pos)
+	}
+	if err := w.send(first); err != nil {
 		return err
 	}
 	if err := w.sendInitial(); err != nil {
@@ -164,9 +169,7 @@ func (w *watching) sendEvents() (bool, error) {
 		if err != nil {
 			return true, err
 		}
-		var b []byte
-		w.c.s.frontend.CatchUp(len(first), func() { b = w.appendChanges(nil, first) })
-		if err := w.send(b); err != nil {
+		if err := w.sendShared(w.encoded(first, "stream", w.appendChanges)); err != nil {
 			return true, err
 		}
 		w.c.s.metrics.Delivered(first[0].Zxid, w.live)
@@ -220,17 +223,19 @@ func appendID(b []byte, z op.Zxid) []byte {
 
 // send writes and flushes messages. If the memory budget has no space for them, the stream ends. The client reconnects with its
 // position, and misses nothing.
-func (w *watching) send(b []byte) error {
-	taken, err := w.c.s.frontend.TakeAnswer(w.c.who.Client, len(b))
+func (w *watching) send(b []byte) error { return w.sendShared(&sharedBody{bytes: b}) }
+
+func (w *watching) sendShared(b *sharedBody) error {
+	leave, err := b.join(w.c.s.frontend, w.c.who.Client)
 	if err != nil {
 		return err
 	}
-	defer w.c.s.frontend.Answers.Give(w.c.who.Client, taken)
+	defer leave()
 	if w.c.shed.Load() {
 		return errShed
 	}
 	w.c.allowWrite()
-	if _, err := w.c.w.Write(b); err != nil {
+	if _, err := w.c.w.Write(b.bytes); err != nil {
 		return err
 	}
 	return http.NewResponseController(w.c.w).Flush()

@@ -150,8 +150,22 @@ func (b *bubble) events(target string, headers ...string) *conversation {
 		body, _ := io.ReadAll(c.in)
 		b.Fatalf("%s\n%s", c.resp.Status, body)
 	}
-	c.expect("retry: 1000")
+	if got := c.message(); !strings.HasPrefix(got, "retry: 1000") {
+		b.Fatalf("the stream begins with %q; want retry: 1000", got)
+	}
 	return c
+}
+
+// TestEventStreamBeginsWithID: an EventSource that loses its connection before the first event can continue where it began.
+func TestEventStreamBeginsWithID(t *testing.T) {
+	inBubble(t, Limits{}, func(b *bubble) {
+		b.write(set("/a", "1"))
+		for target, want := range map[string]string{"/v1/watch/a": "retry: 1000 | id: 1", "/v1/watch/a?initial": "retry: 1000"} {
+			c := b.ask(target, "Accept: text/event-stream").head()
+			c.expect(want)
+			c.conn.Close()
+		}
+	})
 }
 
 // TestRequestTimeout: a request that can't be answered ends when its time is over.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"sync"
 	"time"
@@ -13,6 +14,8 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/front/access"
+	"github.com/coord-kv/coord/internal/front/audit"
+	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/past"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/internal/front/undo"
@@ -20,7 +23,7 @@ import (
 )
 
 func undoRoute() route {
-	rt := custom(spec.UndoSubtree, "history", (*call).undo)
+	rt := ignoringKey(custom(spec.UndoSubtree, "history", (*call).undo)) // undo refuses it with its own reason
 	rt.lasts = true
 	return rt
 }
@@ -89,15 +92,12 @@ func (x pacedConn) Do(ctx context.Context, o op.Op) (*op.Result, error) {
 	return x.conn.Do(ctx, o)
 }
 
-// stretcher is a history.Journal that can exceed its size for a while.
-type stretcher interface{ Stretch() (end func()) }
-
 // continueWithin is how long the journal stays stretched after an undo has stopped half way.
 const continueWithin = time.Hour
 
 // applyUndo keeps the undo's own writes from pushing the rest of its nodes out of the journal.
 func (c *call) applyUndo(u *undo.Undo, progress func(done, all int)) (report *undo.Report, err error) {
-	if j, ok := c.s.backend.(journaling).Journal().(stretcher); ok {
+	if j := c.s.backend.(frontend.JournalKeeper).Journal(); j != nil {
 		end := j.Stretch()
 		defer func() {
 			if err != nil && report.Steps > 0 {
@@ -112,6 +112,7 @@ func (c *call) applyUndo(u *undo.Undo, progress func(done, all int)) (report *un
 
 func (c *call) undo(in *spec.Undo) error {
 	c.refuseFence("can't guard an undo")
+	c.refuseKey("can't guard an undo, whose repetition also takes back newer changes; to keep those, send compared from the first line of a dry run")
 	if err := c.q.Done(); err != nil {
 		return err
 	}
@@ -125,9 +126,28 @@ func (c *call) undo(in *spec.Undo) error {
 			report, err = u.Plan(c.r.Context(), out.changes)
 		} else {
 			report, err = c.applyUndo(u, out.progress)
+			c.recordUndo(in, report, err)
 		}
+		c.failedInStream(err)
 		return out.end(undoEnd(report, err))
 	})
+}
+
+// recordUndo records what an undo has changed, also if it has then failed. Its transactions don't show that they belong together, and
+// it deletes a subtree node by node.
+func (c *call) recordUndo(in *spec.Undo, r *undo.Report, err error) {
+	res := new(op.Result)
+	if e, ok := errors.AsType[*op.Error](err); ok && e.Outcome == op.Unknown {
+		res.Err = e
+	} else if r.Steps == 0 {
+		return
+	}
+	what := "to=" + in.To
+	if in.To == "" {
+		what = "deleted=" + in.Deleted
+	}
+	detail := fmt.Sprintf("%s changes=%d deletions=%d finished=%t", what, r.Changes(), r.Counts["delete"], err == nil)
+	c.s.guard.Record(&c.who, audit.Action{Op: "undo", Path: in.Path, Detail: detail}, res)
 }
 
 func undoEnd(r *undo.Report, err error) *spec.UndoEnd {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/audit"
+	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -29,7 +30,8 @@ func (c *call) raiseStateVersion(*spec.None) error {
 	ctx, cancel := c.withTimeout()
 	defer cancel()
 	older, err := backend.Upgrade(ctx)
-	if err != nil {
+	if err != nil { // it may still take effect
+		c.s.guard.Record(&c.who, audit.Action{Op: "upgrade"}, &op.Result{Err: problem.Of(err).What})
 		return err
 	}
 	if len(older) > 0 {

@@ -2,14 +2,20 @@ package api
 
 import (
 	"context"
+	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/watch"
 )
 
 // awaitChildren returns when a directory has n children.
@@ -20,6 +26,24 @@ func (f *fixture) awaitChildren(dir string, n int32) {
 		}
 		f.must("GET", "/livez", "")
 	}
+}
+
+// awaitIdle returns when a request waits for an item of an empty queue.
+func (f *fixture) awaitIdle() {
+	for f.m.history.Stats().Streams[watch.Subtree] == 0 {
+		f.must("GET", "/livez", "")
+	}
+}
+
+// moveIntoLine makes the idle request of the queue jobs enter the replicated line: an item comes while another consumer stands there.
+func (f *fixture) moveIntoLine() {
+	f.awaitIdle()
+	const line = "/waiting/queues/jobs"
+	f.administer(&op.Create{Path: line + "/w-", Sequence: true, Parents: true})
+	f.must("POST", "/v1/queues/jobs/items", "", as("ops"))
+	f.awaitChildren(line, 2)
+	f.must("POST", "/v1/queues/jobs/items/99-0000000000/cancel", "", as("ops"))
+	f.administer(&op.Delete{Path: line + "/w-0000000000", If: op.Always})
 }
 
 // TestWaiterLosesRights: the request fails with the reason, and leaves its line, also in a state version that denies it the deletion.
@@ -41,7 +65,7 @@ func TestWaiterLosesRights(t *testing.T) {
 				go func() {
 					ended <- f.serveDirectly(t.Context(), "/v1/queues/jobs/receive?wait=5m", session).Body.String()
 				}()
-				f.awaitChildren("/waiting/queues/jobs", 1)
+				f.moveIntoLine()
 				f.administer(x.change)
 				if x.want == `"status":403` { // a reader may wait, until it tries to claim
 					f.must("POST", "/v1/queues/jobs/items", "", as("ops"))
@@ -108,7 +132,7 @@ func TestUnsentItemCostsNoAttempt(t *testing.T) {
 		ended := make(chan *httptest.ResponseRecorder)
 		go func() { ended <- f.serveDirectly(ctx, "/v1/queues/jobs/receive?wait=5m", headers) }()
 		if x.waits {
-			f.awaitChildren("/waiting/queues/jobs", 1)
+			f.awaitIdle()
 			f.must("POST", "/v1/queues/jobs/items", "")
 		}
 		<-ended
@@ -132,23 +156,86 @@ func (m losing) Do(ctx context.Context, r *op.Request) *op.Result {
 	return res
 }
 
-// TestUnconfirmedRequestSession: the client is told to ask again, and its first request keeps neither a place nor the item.
+func (m losing) DoLater(r *op.Request, done func(*op.Result)) func() bool {
+	done(m.Do(context.Background(), r))
+	return func() bool { return false }
+}
+
+// TestUnconfirmedRequestSession: the client is told to ask again, and its first request keeps neither a place nor the lock.
 func TestUnconfirmedRequestSession(t *testing.T) {
 	for _, verb := range []op.Verb{op.VerbOpenSession, op.VerbCloseSession} {
 		f := newFixture(t, func(c *Config) { c.Backend = losing{c.Backend.(*member), verb} })
 		f.administer(&op.SetLevel{Level: stateversion.RequestSessions})
+		holder := f.leaseOf()
+		f.must("POST", "/v1/locks/x", "", holder...)
 		session, ended := f.leaseOf(), make(chan *httptest.ResponseRecorder)
-		go func() { ended <- f.serveDirectly(t.Context(), "/v1/queues/jobs/receive?wait=5m", session) }()
+		go func() { ended <- f.serveDirectly(t.Context(), "/v1/locks/x?wait=5m", session) }()
+		left := int32(1)
 		if verb == op.VerbCloseSession {
 			for !strings.Contains(string(f.must("GET", "/v1/sessions", "").body), "waiting") {
 				f.must("GET", "/livez", "")
 			}
-			f.must("POST", "/v1/queues/jobs/items", "")
+			f.must("DELETE", "/v1/locks/x", "", holder...)
+			left = 0
 		}
 		if got := <-ended; got.Code != http.StatusServiceUnavailable {
 			t.Errorf("after an unknown outcome of %s, the response is %d %s; want 503", verb, got.Code, got.Body)
 		}
-		f.awaitChildren("/waiting/queues/jobs", 0)
-		f.awaitChildren("/queues/jobs/claims", 0)
+		f.awaitChildren("/locks/x", left)
+	}
+}
+
+// slowMember takes a second for each write and linearizable read, and fails like a real member if its caller gives up.
+type slowMember struct{ *member }
+
+func (m slowMember) roundTrip(ctx context.Context) *op.Error {
+	select {
+	case <-time.After(time.Second):
+		return nil
+	case <-ctx.Done():
+		return op.Errorf(op.NoQuorum, "not in time")
+	}
+}
+
+func (m slowMember) View(ctx context.Context, o op.ReadOptions) (*fsm.View, op.ReadInfo, error) {
+	if o.Level == op.Linearizable {
+		if err := m.roundTrip(ctx); err != nil {
+			return nil, op.ReadInfo{}, err
+		}
+	}
+	return m.member.View(ctx, o)
+}
+
+func (m slowMember) Do(ctx context.Context, r *op.Request) *op.Result {
+	if err := m.roundTrip(ctx); err != nil {
+		return &op.Result{Err: err}
+	}
+	return m.member.Do(ctx, r)
+}
+
+// TestWaitEndsDuringStep: whenever a wait ends, the response is that of a wait that has ended.
+func TestWaitEndsDuringStep(t *testing.T) {
+	for _, test := range []struct{ before, target, want string }{
+		{"", "/v1/queues/q/receive?", "204 "},
+		{"/v1/locks/l?ttl=1m", "/v1/locks/l?", `409 {"type":"urn:coord:error:lock_held"`},
+		{"/v1/elections/e?ttl=1m", "/v1/elections/e?", `409 {"type":"urn:coord:error:lock_held"`},
+		{"", "/v1/barriers/b/enter?count=2&", "2 were not there in time"},
+	} {
+		for wait := 500 * time.Millisecond; wait < 6*time.Second; wait += time.Second {
+			synctest.Test(t, func(t *testing.T) {
+				s, err := New(Config{Backend: slowMember{newMember()}, Name: "n1", Logger: slog.New(slog.DiscardHandler)})
+				if err != nil {
+					t.Fatal(err)
+				}
+				f := &fixture{s: s}
+				if test.before != "" {
+					f.serveDirectly(t.Context(), test.before, nil)
+				}
+				w := f.serveDirectly(t.Context(), fmt.Sprint(test.target, "wait=", wait), nil)
+				if got := fmt.Sprint(w.Code, " ", w.Body); !strings.Contains(got, test.want) {
+					t.Errorf("POST %swait=%s: got %s, want %s", test.target, wait, got, test.want)
+				}
+			})
+		}
 	}
 }

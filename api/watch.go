@@ -111,6 +111,9 @@ func (w *watching) begin() error {
 	}
 	if w.initial {
 		w.state = v
+		if err := w.c.weigh(w.initialNodes()); err != nil {
+			return err
+		}
 		if w.page, err = w.readPage(""); err != nil {
 			return err
 		}
@@ -142,6 +145,14 @@ func (w *watching) view() (*fsm.View, error) {
 	return v, err
 }
 
+// initialNodes estimates the size of the initial state, as for weigh.
+func (w *watching) initialNodes() int {
+	if w.filter.Scope == watch.Exact {
+		return 1
+	}
+	return handler.Listed(w.state, &op.Subtree{Path: w.filter.Path})
+}
+
 // readPage reads a page of the initial state. It begins after the path after.
 func (w *watching) readPage(after string) (*op.Result, error) {
 	return handler.ReadInitial(w.state, &w.filter, after)
@@ -165,6 +176,26 @@ func (w *watching) withData(events []op.Event, pos op.Zxid) ([]frame.Event, erro
 	return first, nil
 }
 
+// encoded returns what appendAll makes of the events. If they have much data, watches with the same events share that. form names
+// the format.
+func (w *watching) encoded(events []frame.Event, form string, appendAll func([]byte, []frame.Event) []byte) *sharedBody {
+	size := 0
+	for i := range events {
+		size += len(events[i].Data)
+		w.c.s.metrics.EventSent(events[i].Type)
+	}
+	if size < frontend.LargeAnswer {
+		b := new(sharedBody)
+		w.c.s.frontend.CatchUp(len(events), func() { b.bytes = appendAll(nil, events) })
+		return b
+	}
+	content := []byte(form)
+	for i := range events { // an event identifies its data
+		content = encode.AppendEvent(content, &events[i].Event, nil, events[i].HasData)
+	}
+	return w.c.shareContent(string(content), func() []byte { return appendAll(nil, events) })
+}
+
 func (w *watching) appendEvents(b []byte, events []frame.Event) []byte {
 	b = append(b, '[')
 	for i := range events {
@@ -173,7 +204,6 @@ func (w *watching) appendEvents(b []byte, events []frame.Event) []byte {
 		}
 		e := &events[i]
 		b = encode.AppendEvent(b, &e.Event, e.Data, e.HasData)
-		w.c.s.metrics.EventSent(e.Type)
 	}
 	return append(b, ']')
 }

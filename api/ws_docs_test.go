@@ -18,7 +18,7 @@ const wsDocs = "../docs/websocket.md"
 
 // TestWebSocketDocs runs the conversations of docs/websocket.md, each on its own connection. Lines after → are sent,
 // and the responses must be the lines after ←, where "…" matches any text. Lines after "$ " are run like those of
-// docs/api-rules.md.
+// TestTour.
 func TestWebSocketDocs(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Limits.Bookmark = time.Hour })
 	w := &wsScenario{fixture: f}

@@ -61,7 +61,7 @@ func trouble(status int, code op.Code, outcome op.Outcome) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/problem+json")
 		w.Header().Set("Coord-Served-By", "n1")
-		w.Header().Set("Coord-Max-State-Version", "6")
+		w.Header().Set("Coord-Max-State-Version", "100")
 		w.WriteHeader(status)
 		fmt.Fprintf(w, `{"code":%q,"outcome":%q,"detail":"so it is"}`, code, outcome)
 	}

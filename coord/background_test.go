@@ -12,7 +12,7 @@ import (
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/internal/clustertest"
-	"github.com/coord-kv/coord/coord/lock"
+	"github.com/coord-kv/coord/coord/once"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -112,19 +112,22 @@ func TestLateReleaseIsLogged(t *testing.T) {
 		ctx, lines := w.Context(), make(logLines, 100)
 		log := slog.New(slog.NewTextHandler(lines, &slog.HandlerOptions{Level: slog.LevelError}))
 		s := clustertest.Must(w.Cluster.Client(w, coord.WithLogger(log)).Session(ctx, coord.TTL(time.Minute)))
-		held := clustertest.Must(lock.New(s, "x").Lock(ctx))
+		run := clustertest.Must(once.New(s, "x", time.Hour).Begin(ctx))
 		readOnly := []op.ACL{{Perms: op.Read, Scheme: "world", ID: "anyone"}}
-		clustertest.Must(w.Client.Conn().Do(ctx, &op.SetACL{Path: "/locks/x", ACL: readOnly, Version: op.AnyVersion}))
+		clustertest.Must(w.Client.Conn().Do(ctx, &op.SetACL{Path: "/once/x", ACL: readOnly, Version: op.AnyVersion}))
 		w.Cluster.PauseSession(s.ID())
 		limited, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
-		if err := held.Unlock(limited); !errors.Is(err, coord.ErrOutcomeUnknown) {
+		if err := run.End(limited, "ok"); !errors.Is(err, coord.ErrOutcomeUnknown) {
 			w.Fatal(err)
 		}
 		w.Cluster.ResumeSession(s.ID())
 		time.Sleep(10 * time.Second)
 		if len(lines) != 1 || !strings.Contains(<-lines, "denied") {
 			w.Error("the log doesn't have the refusal")
+		}
+		if res, err := w.Client.Conn().Read(ctx, &op.Exists{Path: "/once/x/run"}, op.ReadOptions{}); err != nil || res.Stat != nil {
+			w.Errorf("the run hasn't ended: %v", err)
 		}
 	})
 }

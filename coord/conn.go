@@ -23,6 +23,7 @@ type conn struct{ t tree }
 
 var (
 	_ recipe.Awaiter = conn{}
+	_ recipe.Endurer = conn{}
 	_ recipe.Keyer   = conn{}
 )
 

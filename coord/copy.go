@@ -16,7 +16,8 @@ var _ recipe.Copier = conn{}
 // Copy starts the same kind of watch as a Cache has, but its events have no data.
 func (c conn) Copy(f watch.Filter, patient bool) recipe.Updates {
 	s := newSubscription(c.t.e, frame.Watch{Path: f.Path, Scope: f.Scope, Types: watch.Copy, Start: frame.FromInitial})
-	s.polls = c.t.e.open != nil || !patient
+	s.polls = true
+	s.urgent = c.t.e.open != nil || !patient
 	return &updates{s: c.t.e.start(s), patient: patient}
 }
 

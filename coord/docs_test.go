@@ -12,7 +12,7 @@ import (
 func TestTour(t *testing.T) {
 	pages := ""
 	for _, name := range []string{
-		"go-client.md", "go-reference.md", "test-your-program.md", "locks.md", "elections.md", "cron.md", "outside-resources.md",
+		"go-client.md", "test-your-program.md", "locks.md", "elections.md", "cron.md", "outside-resources.md",
 		"queues.md", "barriers.md", "../README.md",
 	} {
 		text, err := os.ReadFile("../docs/" + name)

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 	"github.com/coord-kv/coord/coord/internal/dialing"
 	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
+	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 )
@@ -67,6 +69,9 @@ type engine struct {
 	slept   time.Duration // value of cfg.asleep that the times here already include
 	expiry  *time.Timer
 	polled  bool // the log says that a watch was refused
+
+	enduring chan struct{} // wakes Endure at and after the session's deadline; nil unless that runs
+	onGap    func(error)   // of the session's Keeper; may be nil. Only the goroutine of Keeper.Run uses it
 }
 
 const (
@@ -189,27 +194,34 @@ func ends(err error) bool {
 // engine ends, because a retry is useless. After the first connection, it keeps trying.
 func (e *engine) outOfReach(errs []error) {
 	problem := "couldn't reach any member"
-	if slices.ContainsFunc(errs, refusedByMember) {
-		problem = "no member accepts this client"
+	switch {
+	case slices.ContainsFunc(errs, func(err error) bool { return fromMember(err) && !unavailable(err) }):
+		problem = notAccepted
+	case slices.ContainsFunc(errs, fromMember):
+		problem = "the cluster is unavailable"
 	}
-	why := fmt.Errorf("%s: %w", problem, errors.Join(errs...))
-	final := !slices.ContainsFunc(errs, func(err error) bool {
-		return !errors.Is(err, ErrDenied) && !errors.Is(err, ErrUnauthenticated) && !errors.Is(err, endpoint.TooOld)
-	})
+	cause := e.cfg.withUnusedVariable(errors.Join(errs...))
+	why := fmt.Errorf("%s: %w", problem, cause)
+	final := !slices.ContainsFunc(errs, func(err error) bool { return !refusesClient(err) })
 	e.mu.Lock()
 	e.failures++
 	e.lastErr = why
 	e.fallBehind(why)
 	fresh := isOpen(e.joined)
 	e.mu.Unlock()
-	e.cfg.log.Warn(problem, "error", why)
+	e.cfg.outage.failed(e.cfg.log, slog.LevelWarn, problem, "error", cause)
 	if final && fresh && len(errs) > 0 {
 		e.fail(why)
 	}
 }
 
-// refusedByMember reports whether an attempt to connect has got an error from a member, and not from the network or a proxy.
-func refusedByMember(err error) bool {
+const notAccepted = "no member accepts this client"
+
+// unavailable reports whether a member's error has nothing to do with the client: the member has no leader, or starts or stops.
+func unavailable(err error) bool { return errcode.Of(codeOf(err)).Retry == errcode.AtOnce }
+
+// fromMember reports whether an attempt to connect has got an error from a member, and not from the network or a proxy.
+func fromMember(err error) bool {
 	_, answered := errors.AsType[*Error](err)
 	return answered && !errors.Is(err, endpoint.Foreign)
 }
@@ -232,6 +244,8 @@ func (e *engine) maxPause() time.Duration {
 		return firstPause
 	case e.session == 0:
 		return backoffCap
+	case e.overdue() != nil: // it endures, and must arrive before the next leader's timeout
+		return min(e.lease.ttl/8, backoffCap)
 	}
 	return max(time.Until(e.lease.until)/8, backoffBase)
 }
@@ -430,10 +444,17 @@ func (e *engine) detach(err error) {
 	}
 	e.lastErr = fmt.Errorf("the connection broke: %w", err)
 	e.p.detached(e.lastErr)
-	if e.open != nil || e.p.busy() {
+	needed := e.open != nil || e.p.busy()
+	if needed {
 		e.fallBehind(e.lastErr)
 	}
-	e.cfg.log.Info("connection lost", "error", err, "session", e.session)
+	switch {
+	case e.p.bye != nil: // the member closes the connection of a closed session
+	case needed:
+		e.cfg.outage.failed(e.cfg.log, slog.LevelInfo, "connection lost", "error", err, "session", e.session)
+	default:
+		e.cfg.log.Debug("connection lost", "error", err)
+	}
 }
 
 // errLeft is the reason if the engine closes a connection to try another member.
@@ -508,17 +529,28 @@ func (e *engine) expire() {
 	if e.ended != nil {
 		return
 	}
-	// Confirmations move the deadline without touching the timer.
-	if left := time.Until(e.lease.until); left > 0 {
-		e.expiry.Reset(left)
-		return
+	endures := e.endures()
+	switch why := e.overdue(); {
+	case why == nil: // confirmations move the deadline without touching the timer
+		e.expiry.Reset(time.Until(e.lease.until))
+	case endures:
+		e.expiry.Reset(overdueCheck)
+	default:
+		e.failLocked(why)
+	}
+}
+
+// overdue returns an error if the session's deadline has passed. The caller holds e.mu.
+func (e *engine) overdue() error {
+	if time.Until(e.lease.until) > 0 {
+		return nil
 	}
 	why := "nothing has confirmed the session in time"
 	if e.lastErr != nil {
 		why += fmt.Sprintf(" (%v)", e.lastErr)
 	}
 	// Unknown, because the cluster may still have the session. Close then tries to end it; see gaveUp.
-	e.failLocked(&Error{Code: op.SessionExpired, Outcome: Unknown, Detail: why})
+	return &Error{Code: op.SessionExpired, Outcome: Unknown, Detail: why}
 }
 
 // fail ends the engine with all its requests and watches. why is the reason.

@@ -123,7 +123,8 @@ func (e *engine) subscribe(want frame.Watch) *subscription { return e.start(newS
 func (e *engine) subscribeRecipe(want frame.Watch, o op.Op) *subscription {
 	s := newSubscription(e, want)
 	s.awaits = o
-	s.polls = e.open != nil
+	s.polls = true
+	s.urgent = e.open != nil
 	return e.start(s)
 }
 

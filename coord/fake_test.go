@@ -24,28 +24,30 @@ import (
 type service struct {
 	lacks support.Lacking // set before the first connection
 
-	mu      sync.Mutex
-	rng     *rand.Rand
-	ttl     time.Duration
-	cluster uint64
-	zxid    op.Zxid
-	next    uint64 // sequence number
-	epoch   uint64
-	nonce   uint64
-	results map[uint64]*op.Result
-	keys    map[string]*op.Result
-	applied []string // paths created, in order
-	session op.SessionID
-	ended   bool
-	down    bool   // nobody can connect
-	silent  bool   // nothing is answered
-	deaf    bool   // keep-alives are lost
-	deafAt  string // the same at one address
-	expires time.Time
-	conns   map[*fakeLink]bool
-	watches []*fakeWatch
-	hellos  int
-	asleep  atomic.Int64 // for how long the client's machine has slept
+	mu             sync.Mutex
+	rng            *rand.Rand
+	ttl            time.Duration
+	cluster        uint64
+	zxid           op.Zxid
+	next           uint64 // sequence number
+	epoch          uint64
+	nonce          uint64
+	results        map[uint64]*op.Result
+	keys           map[string]*op.Result
+	applied        []string // paths created, in order
+	session        op.SessionID
+	ended          bool
+	down           bool   // nobody can connect
+	silent         bool   // nothing is answered
+	deaf           bool   // keep-alives are lost
+	deafAt         string // the same at one address
+	noRoom         bool   // watches are refused
+	noRoomForState bool   // watches are confirmed, and then refused instead of their initial state
+	expires        time.Time
+	conns          map[*fakeLink]bool
+	watches        []*fakeWatch
+	hellos         int
+	asleep         atomic.Int64 // for how long the client's machine has slept
 
 	// What goes wrong, in percent of the requests.
 	cutBefore, cutAfter, refuse, refuseBye, unknown, lag int
@@ -337,6 +339,15 @@ func (s *service) apply(o op.Op) *op.Result {
 
 // watch begins a watch, or an await of what o reads.
 func (s *service) watch(l *fakeLink, f *frame.Watch, o op.Op) {
+	if s.noRoom {
+		l.send(&frame.Failed{ID: f.ID, Err: op.Errorf(op.Overloaded, "no room")})
+		return
+	}
+	if s.noRoomForState && f.Start == frame.FromInitial {
+		l.send(&frame.Watching{Watch: f.ID, Pos: s.zxid})
+		l.send(&frame.Failed{ID: f.ID, Err: op.Errorf(op.Overloaded, "no room")})
+		return
+	}
 	w := &fakeWatch{l: l, id: f.ID, pos: s.zxid, await: o != nil}
 	switch f.Start {
 	case frame.FromSince:
@@ -361,7 +372,7 @@ func (s *service) initial(w *fakeWatch) {
 			w.l.close()
 		}
 		more := i+1 < len(s.applied)
-		w.l.send(&frame.Initial{Watch: w.id, Pos: s.zxid, Nodes: []op.Node{{Path: path}}, More: more})
+		w.l.send(&frame.Initial{Watch: w.id, Pos: s.zxid, Nodes: []op.Node{{Path: path, Stat: op.Stat{Czxid: s.zxid}}}, More: more})
 	}
 	if len(s.applied) == 0 {
 		w.l.send(&frame.Initial{Watch: w.id, Pos: s.zxid})

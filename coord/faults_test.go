@@ -315,3 +315,99 @@ func TestFirstPauseIsShort(t *testing.T) {
 		})
 	}
 }
+
+// TestRefusedWatchIsReported: a watch for which the member has no room is retried for a while, and then ends.
+func TestRefusedWatchIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(1)
+		s.noRoom = true
+		c := s.client()
+		defer c.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+		defer cancel()
+		ses := must(c.Session(ctx))(t)
+		for _, err := range ses.Watch(ctx, "/") {
+			if codeOf(err) != op.Overloaded || ses.State().Phase != Connected {
+				t.Errorf("the watch of a session got %v in the phase %v, want overloaded while it is connected", err, ses.State().Phase)
+			}
+		}
+		time.AfterFunc(roomWait/2, func() {
+			if state := c.State(); state.Phase != Suspended || codeOf(state.Err) != op.Overloaded {
+				t.Errorf("the client's state is %+v, want Suspended with overloaded", state)
+			}
+			s.set(func() {
+				s.noRoom = false
+				s.apply(&op.Create{Path: "/a"})
+			})
+		})
+		for ev, err := range c.Watch(ctx, "/", Recursive(), Since(100)) {
+			if err != nil || ev.Path != "/a" {
+				t.Errorf("with room again, the watch of a client got %v and %v, want the event", ev, err)
+			}
+			break
+		}
+	})
+}
+
+// TestWatchesRefusedAfterReconnect: whatever follows changes through a Client learns that its new member has no room.
+func TestWatchesRefusedAfterReconnect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(1)
+		c := s.client()
+		defer c.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+		defer cancel()
+		s.set(func() { s.apply(&op.Create{Path: "/a"}) }) // the fake's reads find every node
+		cache := must(c.Cache(ctx, "/a", nil))(t)
+		defer cache.Close()
+		recipe := must(c.Conn().Watch(ctx, watch.Filter{Path: "/"}, c.Zxid()))(t)
+		defer recipe.Close()
+		time.AfterFunc(time.Second, func() {
+			s.set(func() { s.noRoom = true })
+			s.cut()
+		})
+		for _, err := range c.Watch(ctx, "/") {
+			if codeOf(err) != op.Overloaded {
+				t.Errorf("the watch got %v, want overloaded", err)
+			}
+		}
+		if _, _, err := recipe.Next(ctx); !errors.Is(err, ErrHistoryGone) {
+			t.Errorf("a recipe got %v, want the gap after which it reads again", err)
+		}
+		time.Sleep(roomWait)
+		if err := cache.Err(); codeOf(err) != op.Overloaded {
+			t.Errorf("the error of the cache is %v, want overloaded", err)
+		}
+		s.set(func() { s.noRoom = false })
+		time.Sleep(roomWait)
+		if err := cache.Err(); err != nil {
+			t.Errorf("with room again, the error of the cache is %v", err)
+		}
+	})
+}
+
+// TestRefusedStateIsReported: a confirmation without the initial state doesn't begin the wait for room again.
+func TestRefusedStateIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(1)
+		c := s.client()
+		defer c.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+		defer cancel()
+		s.set(func() { s.apply(&op.Create{Path: "/a"}) })
+		cache := must(c.Cache(ctx, "/a", nil))(t)
+		defer cache.Close()
+		s.set(func() { s.noRoomForState = true })
+		s.cut()
+		var failures int
+		for range 60 {
+			time.Sleep(time.Second)
+			if codeOf(cache.Err()) == op.Overloaded {
+				failures++
+			}
+		}
+		if failures < 30 {
+			t.Errorf("the cache reported overloaded in %d of 60 seconds, want all after the first 15", failures)
+		}
+	})
+}

@@ -209,7 +209,7 @@ func (e *engine) endWatch(s *subscription, pos op.Zxid, err *op.Error) {
 		e.served()
 		return
 	}
-	if s.polls && err.Code == op.Overloaded {
+	if err.Code == op.Overloaded && !e.awaitRoom(s, err) {
 		e.refuseWatch(s, err)
 		return
 	}

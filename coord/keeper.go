@@ -56,6 +56,10 @@ func (k *Keeper) Run(ctx context.Context, work func(ctx context.Context, s *Sess
 		cancel()
 		again, held := errors.Is(err, context.DeadlineExceeded), false
 		if err == nil {
+			s.e.onGap = func(why error) {
+				gap = why
+				k.report(gap)
+			}
 			again, err = use(ctx, s, work, func() {
 				if !held {
 					held = true

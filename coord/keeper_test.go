@@ -3,6 +3,7 @@ package coord_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -117,8 +118,9 @@ func (k *keeping) outage(begin, end func()) {
 	k.expect(coord.ErrSessionExpired)
 	end()
 	k.expect(nil)
-	if k.node().Stat.EphemeralOwner == before {
-		k.Error("the node is that of the lost session")
+	// A candidate must give up its session. For the others, a new session would be a moment without them.
+	if same, want := k.node().Stat.EphemeralOwner == before, k.gone != nil; same != want {
+		k.Errorf("the node has the same session as before the outage: %t, want %t", same, want)
 	}
 }
 
@@ -146,7 +148,10 @@ func TestKeepAndOthers(t *testing.T) {
 			k.expect(nil) // a candidate that waits has no gap
 			return
 		}
-		k.expect(coord.ErrNodeExists)
+		if gap := <-k.reports; !errors.Is(gap, coord.ErrNodeExists) || !strings.HasSuffix(gap.Error(), ".Replace") {
+			w.Errorf("the report is %v; want that the id is taken, and the option", gap)
+		}
+		k.expect()
 		crashed.Close()
 		if err := <-first.result; !errors.Is(err, coord.ErrClosed) {
 			w.Errorf("with a closed client: %v", err)

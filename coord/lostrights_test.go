@@ -11,6 +11,7 @@ import (
 	"github.com/coord-kv/coord/coord/election"
 	"github.com/coord-kv/coord/coord/internal/clustertest"
 	"github.com/coord-kv/coord/coord/lock"
+	"github.com/coord-kv/coord/coord/once"
 	"github.com/coord-kv/coord/coord/queue"
 	"github.com/coord-kv/coord/op"
 )
@@ -67,4 +68,35 @@ func TestWaiterLosesRights(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestWorkerLosesRights: a run and an item don't stay with a session that may no longer record their result.
+func TestWorkerLosesRights(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx := w.Context()
+		setRights := func(p op.Perm, dirs ...string) error {
+			for _, dir := range dirs {
+				acl := []op.ACL{{Perms: p | op.Admin, Scheme: "world", ID: "anyone"}}
+				clustertest.Must(w.Client.Conn().Do(ctx, &op.SetACL{Path: dir, ACL: acl, Version: op.AnyVersion}))
+			}
+			return nil
+		}
+		err := once.New(w.Session(), "x", time.Hour).Do(ctx, func(context.Context) error { return setRights(op.Read, "/once/x") })
+		setRights(op.AllPerm, "/once/x")
+		if _, next := once.New(w.Session(), "x", time.Hour).Begin(ctx); !errors.Is(err, coord.ErrDenied) || next != nil {
+			t.Errorf("Do returns %v, and the next Begin %v; want denied, and a run", err, next)
+		}
+
+		clustertest.Must(queue.New(w.Client, "x").Push(ctx, nil))
+		dirs := []string{"/queues/x/items", "/queues/x/claims", "/queues/x/attempts"}
+		for _, result := range []error{nil, errors.New("no disk")} {
+			err := queue.New(w.Session(), "x").Do(ctx, func(context.Context, *queue.Item) error {
+				return errors.Join(result, setRights(op.Read, dirs...))
+			})
+			setRights(op.AllPerm, dirs...)
+			if info := clustertest.Must(queue.New(w.Client, "x").Info(ctx)); err == nil || info.Len != 1 || info.Received != 0 {
+				t.Fatalf("after a job with the result %v, Do returns %v, and the queue is %+v; want an error, and an available item", result, err, info)
+			}
+		}
+	})
 }

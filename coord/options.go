@@ -13,7 +13,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -33,6 +32,7 @@ type config struct {
 	header      string       // value of the Authorization header; may be empty
 	token       *tokenSource // replaces header; may be nil
 	account     bool         // the credentials have the token of an account
+	environment bool         // see WithEnvironment
 	log         *slog.Logger
 	dialer      func(ctx context.Context, network, addr string) (net.Conn, error)
 	proxyFor    func(*http.Request) (*url.URL, error) // returns the proxy for a connection; may be nil
@@ -46,8 +46,8 @@ type config struct {
 	float   func() float64
 	asleep  func() time.Duration // total time that the machine has slept; may be nil
 
-	counters  *counters
-	supported *sync.Map // has the endpoints that checkRelease needn't ask again
+	outage   outageLog
+	counters *counters
 }
 
 // Option configures a Client.
@@ -61,8 +61,8 @@ func WithEndpoints(endpoints ...string) Option {
 	return func(c *config) { c.endpoints = append(c.endpoints, endpoints...) }
 }
 
-// WithLogger makes the Client log lost connections and failed attempts, and as an error that a lock is also used with
-// another naming scheme. By default, it logs nothing.
+// WithLogger makes the Client log the beginning and the end of an outage, failed jobs and cleanups, and as an error that a lock is
+// also used with another naming scheme. Each attempt to connect has the level Debug. By default, the Client logs nothing.
 func WithLogger(l *slog.Logger) Option { return func(c *config) { c.log = l } }
 
 // WithSingleAttempt makes Ask send a request to each endpoint at most once. It is meant for programs that examine
@@ -121,6 +121,11 @@ func newConfig(opts []Option) (*config, error) {
 	if c.log == nil {
 		c.log = slog.New(slog.DiscardHandler)
 	}
+	if c.environment {
+		if err := c.readEnvironment(); err != nil {
+			return nil, err
+		}
+	}
 	if c.token != nil {
 		if _, err := c.token.get(); err != nil {
 			return nil, err
@@ -156,6 +161,5 @@ func newConfig(opts []Option) (*config, error) {
 		return nil, fmt.Errorf("couldn't read the endpoints: %s", spec.HideTokens(err.Error()))
 	}
 	c.dial = c.dialWebSocket
-	c.supported = new(sync.Map)
 	return c, nil
 }

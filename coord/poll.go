@@ -12,13 +12,17 @@ import (
 // watches take it away.
 //
 // The refusal reaches the recipe as a gap in the history, after a pause. Every recipe then reads its state, and asks for a new
-// watch. A Client's watches are retried instead, because Client.State shows that they are behind. Only a copy
-// without a first state reads it instead; see copy.go.
+// watch. All other watches are first retried at their position, for roomWait. Then a Client's recipes get the gap too, and a watch
+// whose reader needs every event ends with the refusal.
 
 var errNoWatch = &Error{Code: borrowed.NoRoomForWatch, Detail: "the member had no room for the watch, so changes may have been missed"}
 
-// refuseWatch ends a watch whose reader polls. The caller holds e.mu.
+// refuseWatch ends a watch for which the member has no room. The caller holds e.mu.
 func (e *engine) refuseWatch(s *subscription, why *Error) {
+	if !s.polls {
+		s.fail(why)
+		return
+	}
 	if !e.polled && e.open != nil {
 		e.polled = true
 		e.cfg.log.Warn("a member has refused a watch; the session's recipes poll until it has room", "session", e.session, "error", why)
@@ -46,4 +50,19 @@ func (s *subscription) nextOrGap(ctx context.Context) (item, error) {
 	case <-ctx.Done():
 		return item{}, ctx.Err()
 	}
+}
+
+// roomWait is how long a watch waits for room at a member.
+const roomWait = 15 * time.Second
+
+// awaitRoom reports whether a watch that a member has refused is requested again. The caller holds e.mu.
+func (e *engine) awaitRoom(s *subscription, why *Error) bool {
+	if s.urgent {
+		return false
+	}
+	if s.refused.IsZero() {
+		s.refused = time.Now()
+		e.cfg.log.Warn("a member has refused a watch; it gets no events until there is room", "path", s.want.Path, "error", why)
+	}
+	return time.Since(s.refused) < roomWait
 }

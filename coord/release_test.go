@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,40 +24,27 @@ import (
 // TestReleaseOfMember has stand-ins for members. TestOlderReleases in test/e2e has the real ones.
 func TestReleaseOfMember(t *testing.T) {
 	for name, c := range map[string]struct {
-		version string // in each response
-		probe   int    // status of the response to the probe
-		byProxy bool   // that response isn't the member's
-		probes  int32  // for two reads
+		member  string
+		version string
 		tooOld  bool
 	}{
-		"this release":                {version: "6"},
-		"release 0.5":                 {probe: 204, probes: 1},
-		"release 0.4":                 {probe: 404, probes: 2, tooOld: true},
-		"a proxy that lacks the path": {probe: 404, byProxy: true, probes: 1},
+		"the oldest release":      {member: "n1", version: strconv.Itoa(support.OldestVersion)},
+		"a future release":        {member: "n1", version: "100"},
+		"the release before":      {member: "n1", version: strconv.Itoa(support.OldestVersion - 1), tooOld: true},
+		"one without the header":  {member: "n1", tooOld: true},
+		"a proxy that drops both": {},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var probes atomic.Int32
-			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				if r.Method != http.MethodOptions || !c.byProxy {
-					w.Header().Set("Coord-Served-By", "n1")
-					w.Header().Set(support.VersionHeader, c.version)
-				}
-				if r.Method == http.MethodOptions {
-					probes.Add(1)
-					w.WriteHeader(c.probe)
-				}
+			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				w.Header().Set("Coord-Served-By", c.member)
+				w.Header().Set(support.VersionHeader, c.version)
 			}))
 			defer s.Close()
 			var log bytes.Buffer
 			client := must(New(WithEndpoints(s.URL), WithLogger(slog.New(slog.NewTextHandler(&log, nil)))))(t)
 			defer client.Close()
-			for range 2 {
-				if _, err := client.Do(t.Context(), &Request{Method: "GET", Path: "/v1/nodes/"}); errors.Is(err, endpoint.TooOld) != c.tooOld {
-					t.Errorf("GET: %v; want too old: %t", err, c.tooOld)
-				}
-			}
-			if probes.Load() != c.probes {
-				t.Errorf("%d probes, want %d", probes.Load(), c.probes)
+			if _, err := client.Do(t.Context(), &Request{Method: "GET", Path: "/v1/nodes/"}); errors.Is(err, endpoint.TooOld) != c.tooOld {
+				t.Errorf("GET: %v; want too old: %t", err, c.tooOld)
 			}
 			_, err := client.Do(t.Context(), &Request{Method: "PUT", Path: "/v1/nodes/a"})
 			if err != nil || strings.Contains(log.String(), support.WayToUpgrade) != c.tooOld {
@@ -90,6 +77,7 @@ func TestRefusalIsNoOutage(t *testing.T) {
 	}{
 		{errDown, "couldn't reach any member"},
 		{op.Errorf(op.NoQuorum, "a proxy's 502").WithCause(endpoint.Foreign), "couldn't reach any member"},
+		{op.Errorf(op.NoQuorum, "too few members"), "the cluster is unavailable"},
 		{op.Errorf(op.RateLimited, "too many connections"), "no member accepts this client"},
 		{op.Errorf(op.NoSpace, "the disk is full"), "no member accepts this client"},
 	} {
@@ -102,7 +90,6 @@ func TestRefusalIsNoOutage(t *testing.T) {
 	}
 }
 
-// A member of release 0.5 would close the connection at a verb that it lacks, and the client would send it again for ever.
 func TestVerbThatMemberLacks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(1)

@@ -114,7 +114,7 @@ func (c *config) begin(ctx context.Context, e endpoint.Endpoint, r *Request) (*h
 		return nil, err
 	}
 	noEffect := r.Method == http.MethodGet || resp.StatusCode/100 == 4
-	switch tooOld := c.checkRelease(ctx, e, resp.Header); {
+	switch tooOld := checkRelease(resp.Header); {
 	case tooOld == nil:
 	case noEffect:
 		resp.Body.Close()

@@ -34,5 +34,6 @@ func (e *engine) served() {
 		}
 	}
 	e.behind = nil
+	e.cfg.outage.served(e.cfg.log)
 	e.tellPhase()
 }

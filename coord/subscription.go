@@ -3,6 +3,7 @@ package coord
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/protocol/frame"
@@ -23,9 +24,11 @@ type subscription struct {
 	want    frame.Watch
 	awaits  op.Op   // read to execute at the first event, whose response ends the subscription; nil for a watch
 	polls   bool    // it ends with errNoWatch if the member has no room for it; see poll.go
+	urgent  bool    // it ends at the first refusal
 	pos     op.Zxid // all events up to here have arrived; valid if placed
 	placed  bool
 	running bool      // a member has confirmed the watch on this connection
+	refused time.Time // since when members have had no room for it; zero if one has served it since
 	initial []op.Node // nodes of an initial state that is still arriving
 	items   []item    // not yet read
 	bytes   int       // approximate size of items
@@ -83,8 +86,16 @@ func (s *subscription) request() frame.Frame {
 // detached drops an initial state that hasn't arrived completely: the member sends all of it again.
 func (s *subscription) detached() { s.initial, s.running = nil, false }
 
+// awaitsState reports whether the member begins the watch with an initial state.
+func (s *subscription) awaitsState() bool {
+	return s.want.Start == frame.FromInitial && (!s.placed || s.restarts())
+}
+
 func (s *subscription) watching(f *frame.Watching) {
 	s.running = true
+	if !s.awaitsState() { // a member may still lack room for that
+		s.refused = time.Time{}
+	}
 	if !s.placed && s.want.Start == frame.FromNow {
 		s.pos, s.placed = f.Pos, true
 	}
@@ -100,6 +111,7 @@ func (s *subscription) state(f *frame.Initial) {
 		return
 	}
 	s.pos, s.placed = f.Pos, true
+	s.refused = time.Time{}
 	s.items, s.bytes = nil, 0 // the state replaces them
 	s.put(item{pos: f.Pos, state: true, nodes: s.initial})
 	s.initial = nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"strings"
 	"sync"
@@ -82,6 +83,7 @@ func (e *engine) tokenRefused(err error) {
 	e.failures++
 	e.lastErr = err
 	e.fallBehind(err)
+	e.cfg.outage.failed(e.cfg.log, slog.LevelWarn, notAccepted, "error", err)
 	switch {
 	case e.refusedAt.IsZero():
 		e.refusedAt = time.Now()

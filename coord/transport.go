@@ -86,7 +86,7 @@ func (c *config) dialWebSocket(ctx context.Context, t target, alive func(bytes i
 		ws.Close()
 		return nil, op.Errorf(op.Unsupported, "%s doesn't speak %s", t.Endpoint, frame.Subprotocol)
 	}
-	if tooOld := c.checkRelease(ctx, t.Endpoint, resp.Header); tooOld != nil {
+	if tooOld := checkRelease(resp.Header); tooOld != nil {
 		ws.Close()
 		return nil, fmt.Errorf("%s: %w", t.Endpoint, tooOld)
 	}

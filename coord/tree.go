@@ -248,7 +248,8 @@ func (t tree) Zxid() Zxid { return t.e.position() }
 // Watch ends when the loop ends, or with an error, such as the error of ctx or the reason why the Client or the session
 // has ended. The error is ErrHistoryGone if changes may have been missed; its Oldest is then the oldest position at
 // which a watch can start. It is ErrDenied if the caller loses the right to read the node. While no member can serve the
-// watch, it waits, and State is Suspended. The caller may keep and modify the data of events.
+// watch, it waits, and State is Suspended. If a member has had no room for the watch for 15 s, also after a change of
+// member, the watch ends with the code overloaded. The caller may keep and modify the data of events.
 //
 // A slow loop doesn't delay other calls or watches. If its buffer is full, Watch fetches the remaining events later.
 func (t tree) Watch(ctx context.Context, path string, opts ...WatchOption) iter.Seq2[Event, error] {

@@ -7,11 +7,12 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
-// The nodes that recipes write for work that the cluster has already accepted: an item in a queue, or a place in a line. They are
-// recognized by where they are, so it doesn't matter which client or release writes them.
+// The nodes that recipes write for work that the cluster has already accepted: an item in a queue, a place in a line, a run, or an
+// instance. They are recognized by where they are, so it doesn't matter which client or release writes them.
 //
 // Each kind has a highest number, most of them for each node of accepted work. That bounds how far they can exceed a quota.
 // Decisions depend on this file, so a change needs a new state version.
@@ -25,6 +26,8 @@ const (
 	maxNeighbours = 64
 	// maxCounts is the highest count of a latch.
 	maxCounts = 100_000
+	// maxInstance is the size of the largest instance of a service, with the longest reasons for its status.
+	maxInstance = 12 << 10
 
 	failedDir = "/failed"
 )
@@ -33,13 +36,14 @@ const (
 // has no room.
 func (e *effect) recordPurpose(path string, n *node, scope string) room.Purpose {
 	switch {
-	case e.isFailedItem(path, n, scope):
+	case e.isFailedItem(path, n, scope), e.marksInstance(path, n):
 		return room.Finishes
 	case n.dataLen > maxNote:
 		return room.Adds
 	case e.isClaim(path, n), e.isConsumer(path, n):
 		return room.Receives
-	case e.recordsAttempt(path), e.configuresQueue(path), e.recordsGrant(path, n), e.opensBarrier(path):
+	case e.recordsAttempt(path), e.configuresQueue(path), e.recordsGrant(path, n), e.opensBarrier(path),
+		e.endsRun(path), e.asksToResign(path, n):
 		return room.Finishes
 	}
 	return room.Adds
@@ -172,4 +176,38 @@ func (e *effect) opensBarrier(path string) bool {
 		return op.Base(path) == "ready" && e.had(dir+"/members")
 	}
 	return false
+}
+
+// endsRun reports whether the node at path has the result of a job's run, which the effect ends.
+func (e *effect) endsRun(path string) bool {
+	dir := op.Parent(path)
+	if e.m.stateVersion < stateversion.HardQuotas || op.Parent(dir) != "/once" || op.Base(path) != "last" {
+		return false
+	}
+	run, ran := e.before.nodes.Get(dir + "/run")
+	_, runs := e.m.nodes.Get(dir + "/run")
+	return ran && !runs && run.kind == op.Ephemeral
+}
+
+// marksInstance reports whether n is a registered instance of a service, or the status that an operator has set for one.
+func (e *effect) marksInstance(path string, n *node) bool {
+	instance := path
+	if op.Within(path, "/history/services") {
+		instance = strings.TrimPrefix(path, "/history")
+	}
+	if e.m.stateVersion < stateversion.HardQuotas || op.Parent(op.Parent(instance)) != "/services" || n.dataLen > maxInstance {
+		return false
+	}
+	old, existed := e.before.nodes.Get(instance)
+	return existed && old.kind == op.Ephemeral && old.dataLen > 0 // an empty node passes a quota of bytes
+}
+
+// asksToResign reports whether n is the node of a leader, which a transfer rewrites when it starts the grace period.
+func (e *effect) asksToResign(path string, n *node) bool {
+	old, existed := e.before.nodes.Get(path)
+	if e.m.stateVersion < stateversion.HardQuotas || !existed || !old.numbered || old.kind != op.Ephemeral {
+		return false
+	}
+	timer, runs := e.m.nodes.Get(op.Join(op.Parent(path), locknode.MinHold))
+	return runs && timer.mzxid == e.m.zxid && n.dataLen <= old.dataLen
 }

@@ -13,13 +13,13 @@ func (m *machine) set(c *caller, x *op.Set) op.Result {
 		err = m.checkData(x.Data)
 	}
 	if err == nil {
-		err = m.checkQuota(c, x.Path, 0, int64(len(x.Data))-int64(n.dataLen))
+		err = m.checkGrowth(c, x.Path, n, x.Data)
 	}
 	if err == nil {
 		err = m.checkCond(x.Path, n, x.If, c.auth)
 	}
 	if err == nil {
-		n, err = m.putData(x.Path, n, x.Data)
+		n, err = m.overwrite(x.Path, n, x.Data)
 	}
 	if err != nil {
 		return failed(err, x.Path)
@@ -47,12 +47,9 @@ func (s *state) checkCond(path string, n *node, c op.Cond, auth []op.Identity) *
 	return err
 }
 
-// setData replaces the data of n, which is at path, within the quota and the limits on one request.
-func (m *machine) setData(c *caller, path string, n *node, data []byte) (*node, *op.Error) {
-	if err := m.checkQuota(c, path, 0, int64(len(data))-int64(n.dataLen)); err != nil {
-		return nil, err
-	}
-	return m.putData(path, n, data)
+// checkGrowth returns an error if the quota has no room for new data of n, which is at path.
+func (m *machine) checkGrowth(c *caller, path string, n *node, data []byte) *op.Error {
+	return m.checkQuota(c, path, 0, int64(len(data))-int64(n.dataLen))
 }
 
 func (m *machine) putData(path string, old *node, data []byte) (*node, *op.Error) {

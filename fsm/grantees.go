@@ -2,8 +2,10 @@ package fsm
 
 import (
 	"cmp"
+	"fmt"
 	"iter"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/coord-kv/coord/op"
@@ -71,6 +73,47 @@ func (a *policy) grantees(auth []op.Identity) iter.Seq[op.Identity] {
 				if !yield(op.Identity{Scheme: "ip", ID: netip.PrefixFrom(addr, bits).Masked().String()}) {
 					return
 				}
+			}
+		}
+	}
+}
+
+// maxGrantees is the number of entries of rules and ACLs that Grantees looks at.
+const maxGrantees = 1000
+
+// Grantees returns a text that two callers have in common only if they have the same rights in this state. It lists those entries of
+// all rules and ACLs that match the caller, so an address or a certificate that none names makes no difference. In a state with very
+// many entries, it lists the caller's identities instead.
+func (v *View) Grantees(auth []op.Identity) string {
+	s := v.State.(*state)
+	matched := []string{fmt.Sprint(slices.Contains(auth, op.Super))}
+	looked := 0
+	for list := range s.accessLists() {
+		looked += 1 + len(list)
+		if looked > maxGrantees {
+			return fmt.Sprintf("%q", auth)
+		}
+		for _, e := range list {
+			if op.Permits([]op.ACL{e}, auth, e.Perms) {
+				matched = append(matched, e.Scheme+":"+e.ID)
+			}
+		}
+	}
+	slices.Sort(matched)
+	return fmt.Sprintf("entries %q", slices.Compact(matched))
+}
+
+// accessLists yields the list of each rule and of each distinct ACL.
+func (s *state) accessLists() iter.Seq[[]op.ACL] {
+	return func(yield func([]op.ACL) bool) {
+		for _, list := range s.access.rules.Snapshot().All() {
+			if !yield(list) {
+				return
+			}
+		}
+		for _, a := range s.nodes.acls.Snapshot().All() {
+			if !yield(a.ref.List) {
+				return
 			}
 		}
 	}

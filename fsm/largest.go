@@ -80,7 +80,7 @@ const maxCompared = 200
 var plainPath = regexp.MustCompile(`^[\w/.:@=+-]{1,200}$`)
 
 // largestIn descends from path while one child has a large part of the subtree. It ends at a queue or a configuration, which
-// have their own ways to make room.
+// have their own ways to make room. The result is the last node on the way whose name the caller may learn.
 func (s *state) largestIn(path string, auth []op.Identity, measure func(nodes, bytes int64) int64) (room.Use, int64) {
 	sizeOf := func(path string) int64 {
 		u, _ := s.Usage(path)
@@ -89,10 +89,15 @@ func (s *state) largestIn(path string, auth []op.Identity, measure func(nodes, b
 	if !plainPath.MatchString(path) {
 		return room.Use{Path: op.Root}, 0
 	}
-	for {
+	var known room.Use
+	var knownSize int64
+	for visible := true; ; {
 		size := sizeOf(path)
-		if u, ok := s.recipeUse(path, size, sizeOf); ok {
+		if u, ok := s.recipeUse(path, size, sizeOf); ok && visible {
 			return u, size
+		}
+		if visible {
+			known, knownSize = room.Use{Path: path}, size
 		}
 		next, most := "", int64(0)
 		ephemeral := false
@@ -111,11 +116,14 @@ func (s *state) largestIn(path string, auth []op.Identity, measure func(nodes, b
 		// Nobody can delete the root, so a smaller part of it is worth naming.
 		large := most > size/2 || (path == op.Root && most > size/8)
 		switch {
-		case ephemeral && path != op.Root:
+		case ephemeral && path != op.Root && visible:
 			return room.Use{Kind: room.Ephemerals, Path: path}, size
-		case !large || !plainPath.MatchString(next) || undeletable(next) || !s.May(path, auth, op.Read) || !s.May(next, auth, op.Read):
-			return room.Use{Path: path}, size
+		case !large || !plainPath.MatchString(next) || undeletable(next):
+			return known, knownSize
 		}
+		// The caller finds the name in a listing, or in the rule that gives it access.
+		listed := visible && s.May(path, auth, op.Read)
+		visible = s.May(next, auth, op.Read) && (listed || !s.access.Allows(path, auth, op.Read))
 		path = next
 	}
 }

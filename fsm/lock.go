@@ -236,7 +236,10 @@ func (m *machine) lead(c *caller, x *op.Lead) op.Result {
 		return fail(op.NotHolder, path)
 	}
 	if err = m.checkData(x.Data); err == nil {
-		dir, err = m.setData(c, x.Dir, dir, x.Data)
+		err = m.checkGrowth(c, x.Dir, dir, x.Data)
+	}
+	if err == nil {
+		dir, err = m.putData(x.Dir, dir, x.Data)
 	}
 	if err != nil {
 		return failed(err, x.Dir)
@@ -245,6 +248,28 @@ func (m *machine) lead(c *caller, x *op.Lead) op.Result {
 	m.putTerm(x.Dir, term{m.zxid, x.Node, n.czxid})
 	m.addLockEvent(TermBegan, x.Dir, sequenceNodeOf(path, n), n)
 	return op.Result{Stat: dir.stat()}
+}
+
+// overwrite is putData for a write of a client. If that ends a term, it also deletes the winner's node. The leader and the next
+// candidate watch only that node, so otherwise the one would run on, and the other wait for ever.
+func (m *machine) overwrite(path string, old *node, data []byte) (*node, *op.Error) {
+	if m.stateVersion < stateversion.TermEndsWithNode || old.sequence() == nil {
+		return m.putData(path, old, data)
+	}
+	t, elects := m.terms.Get(path)
+	if !elects || old.mzxid != t.zxid || !m.winnerExists(path, t) {
+		return m.putData(path, old, data)
+	}
+	winner := op.Join(path, t.name)
+	if err := m.checkBudget(2, eventBytes(path)+eventBytes(winner)); err != nil {
+		return nil, err
+	}
+	m.putData(path, old, data) // only the budget could refuse it
+	n, _ := m.nodes.Get(winner)
+	m.endReason = Killed
+	m.deleteSubtree([]treeNode{{winner, n}})
+	dir, _ := m.nodes.Get(path)
+	return dir, nil
 }
 
 func (m *machine) putTerm(dir string, t term) {

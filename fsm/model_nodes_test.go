@@ -159,7 +159,7 @@ func (m *model) create(r *op.Request, x *op.Create) op.Result {
 		if !m.may(x.Path, r.Auth, op.Write) {
 			return no(op.Denied, x.Path)
 		}
-		if err := m.put(x.Path, n, x.Data); err != nil {
+		if err := m.overwrite(x.Path, n, x.Data); err != nil {
 			return about(err, x.Path)
 		}
 		return op.Result{Path: x.Path, Stat: m.stat(x.Path)}
@@ -258,6 +258,20 @@ func (m *model) oneMore(id op.SessionID, path string) *op.Error {
 }
 
 // put replaces a node's data, within quota and limits.
+// overwrite is put, and from state version 7 on deletes the node of a leader whose term it ends.
+func (m *model) overwrite(path string, n modelNode, data []byte) *op.Error {
+	if m.stateVersion < 7 || m.term(&op.Term{Dir: path, Token: n.mzxid}, []op.Identity{op.Super}).Err != nil {
+		return m.put(path, n, data)
+	}
+	winner := op.Join(path, m.terms[path].name)
+	if err := cmp.Or(m.overQuota(path, 0, int64(len(data)-len(n.data))), m.affordable(path, winner)); err != nil {
+		return err
+	}
+	m.put(path, n, data)
+	m.remove(winner)
+	return nil
+}
+
 func (m *model) put(path string, n modelNode, data []byte) *op.Error {
 	if err := m.overQuota(path, 0, int64(len(data)-len(n.data))); err != nil {
 		return err
@@ -312,7 +326,7 @@ func (m *model) set(r *op.Request, x *op.Set) op.Result {
 	if err := m.condition(x.Path, x.If, r.Auth); err != nil {
 		return op.Result{Err: err}
 	}
-	if err := m.put(x.Path, n, x.Data); err != nil {
+	if err := m.overwrite(x.Path, n, x.Data); err != nil {
 		return about(err, x.Path)
 	}
 	return op.Result{Stat: m.stat(x.Path)}

@@ -35,7 +35,7 @@ func (m *model) beyondQuotas(write func() op.Result) op.Result {
 		nodes, data, _ := m.size(dir)
 		tooMany := q.HardCount > 0 && nodes > max(oldNodes, q.HardCount)
 		tooLarge := q.HardBytes > 0 && data > max(oldData, q.HardBytes)
-		if (tooMany || tooLarge) && m.quartersOfGrowth(&before, dir) == 0 {
+		if (tooMany || tooLarge) && m.quartersOfGrowth(&before, dir, m.stateVersion < 7) == 0 {
 			res = refusal
 		}
 	}
@@ -87,11 +87,11 @@ func (m *model) quartersOfWrite(r op.Request) int64 {
 	case grown == 0 && slices.ContainsFunc(events, func(e op.Event) bool { return e.Type == op.Deleted }):
 		return 4
 	}
-	return after.quartersOfGrowth(m, "/")
+	return after.quartersOfGrowth(m, "/", true)
 }
 
 // quartersOfGrowth is quarters for a request that has needed room below scope.
-func (m *model) quartersOfGrowth(before *model, scope string) int64 {
+func (m *model) quartersOfGrowth(before *model, scope string, withNotes bool) int64 {
 	last := map[string]op.EventType{}
 	for _, e := range m.events[len(before.events):] {
 		last[e.Path] = e.Type
@@ -101,6 +101,7 @@ func (m *model) quartersOfGrowth(before *model, scope string) int64 {
 		old := before.nodes[path]
 		n, exists := m.nodes[path]
 		switch {
+		case !exists && !withNotes:
 		case !exists && old.kind == op.Ephemeral && op.Within(path, scope) && !before.claims(path, old):
 			notes++
 		case !exists:

@@ -64,7 +64,9 @@ func (m *machine) tryDemand(r *op.Request) room.Demand {
 			d = room.Demand{Purpose: room.Adds, Grows: true}
 		case err != nil:
 		case len(e.events()) > 0:
-			d.Purpose, d.Grows = e.purpose(), m.weight() > e.before.weight()
+			d.Purpose = e.purpose()
+			// The weight has neither ACLs nor stored responses.
+			d.Grows = m.weight() > e.before.weight() || (d.Purpose == room.Adds && (r.Key != nil || e.has(op.ACLChanged)))
 		case e.before.sum != m.sum: // it has set a quota or raised a sequence number
 			d = room.Demand{Purpose: room.Frees}
 		}
@@ -113,6 +115,10 @@ func (m *machine) try(f func(*effect) (keep bool)) {
 
 func (e *effect) events() []op.Event { return e.m.done.Events[e.first:] }
 
+func (e *effect) has(t op.EventType) bool {
+	return slices.ContainsFunc(e.events(), func(ev op.Event) bool { return ev.Type == t })
+}
+
 // weight is the size of the nodes as decisions count it. They can't use Size, which may differ between members.
 func (s *state) weight() int64 {
 	const nodeWeight = 256
@@ -123,11 +129,10 @@ func (s *state) weight() int64 {
 // it takes space in the log.
 func (e *effect) purpose() room.Purpose {
 	grown := e.m.weight() - e.before.weight()
-	deletes := slices.ContainsFunc(e.events(), func(ev op.Event) bool { return ev.Type == op.Deleted })
-	if grown < 0 || (grown == 0 && deletes) {
+	if grown < 0 || (grown == 0 && e.has(op.Deleted)) {
 		return room.Frees
 	}
-	return e.purposeOfGrowth(op.Root)
+	return e.purposeOfGrowth(op.Root, true)
 }
 
 // maxNote is the size of the data that a node may have if it records the progress of accepted work. It is enough for the owner
@@ -135,8 +140,9 @@ func (e *effect) purpose() room.Purpose {
 const maxNote = 8 << 10
 
 // purposeOfGrowth judges an effect that needs more room below the node at scope. It isn't new work if each node that it leaves
-// behind is a recipe's record of accepted work (accepted.go), or a note for which the client has given up an ephemeral node.
-func (e *effect) purposeOfGrowth(scope string) room.Purpose {
+// behind is a recipe's record of accepted work (accepted.go). With withNotes, it may also be a note for which the client has given up
+// an ephemeral node. Only a reserve of a fixed size bounds these notes.
+func (e *effect) purposeOfGrowth(scope string, withNotes bool) room.Purpose {
 	purpose := room.Finishes
 	notes := 0 // that the request may still write
 	record := op.Root
@@ -151,7 +157,8 @@ func (e *effect) purposeOfGrowth(scope string) room.Purpose {
 		n, exists := e.m.nodes.Get(ev.Path)
 		if !exists {
 			// A claim doesn't count: it takes its room from the reserve, so a client could repeat that for ever.
-			if existed && old.kind == op.Ephemeral && op.Within(ev.Path, scope) && e.recordPurpose(ev.Path, old, scope) == room.Adds {
+			pays := withNotes && existed && old.kind == op.Ephemeral
+			if pays && op.Within(ev.Path, scope) && e.recordPurpose(ev.Path, old, scope) == room.Adds {
 				notes++
 			}
 			continue

@@ -58,6 +58,8 @@ func TestDemand(t *testing.T) {
 	for line, want := range map[string]room.Demand{
 		"set /a 1234":                                   {Purpose: room.Frees},
 		"set /a 54321":                                  {Purpose: room.Adds},
+		"key=p/3 set /a 54321":                          {Purpose: room.Adds, Grows: true},
+		"set_acl /a acl=rwcda+digest:ann:h":             {Purpose: room.Adds, Grows: true},
 		"set /a 123456":                                 {Purpose: room.Adds, Grows: true},
 		"key=p/1 create /a 12345":                       {Purpose: room.Frees},
 		"txn then delete /a; create /b 12345":           {Purpose: room.Frees},
@@ -113,6 +115,21 @@ func TestLargest(t *testing.T) {
 		if got := fmt.Sprint(newScenario(t, test.lines...).m.View().Largest(nil)); got != test.want {
 			t.Errorf("after %q:\ngot  %s\nwant %s", test.lines, got, test.want)
 		}
+	}
+}
+
+// TestLargestForTeam: a team learns the name of its own queue, although it can't list the directories above it.
+func TestLargestForTeam(t *testing.T) {
+	s := newScenario(t, "create /queues/invoices/items/99-1 big=200000 parents=1", "create /secret acl=c+world:anyone",
+		"as=super set_rule / acl=rwcda+x509:ops", "as=super set_rule /queues/invoices acl=rwcd+x509:billing",
+		"as=super set_rule /secret acl=rwcd+x509:shop")
+	largest := func(team string) string { return s.m.View().Largest([]op.Identity{{Scheme: "x509", ID: team}}).Path }
+	if billing, shop := largest("billing"), largest("shop"); billing != "/queues/invoices" || shop != op.Root {
+		t.Errorf("the queue's team learns %q, and another team %q; want the queue and the root", billing, shop)
+	}
+	s.play("as=super create /secret/plan big=900000")
+	if got := largest("shop"); got != op.Root {
+		t.Errorf("a team learns %q, although an ACL keeps it from listing the parent", got)
 	}
 }
 

@@ -168,7 +168,7 @@ type Upgrade struct {
 
 // Member is a member of the cluster, as another one sees it.
 type Member struct {
-	ID       string   `json:"id" doc:"empty for an open seat, and for a member of a new cluster that hasn't answered yet"`
+	ID       string   `json:"id" doc:"empty until the member has joined, or in a new cluster until it has answered"`
 	Name     string   `json:"name"`
 	PeerAddr string   `json:"peer_addr"`
 	Learner  bool     `json:"learner"`

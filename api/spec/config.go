@@ -84,7 +84,7 @@ func (c *ConfigChange) Check(fault func(name, reason string)) {
 // ConfigRollback has the parameters of RollBackConfig.
 type ConfigRollback struct {
 	AppName
-	Version int64    `json:"version" in:"body" required:"true" min:"1" doc:"the version whose values to restore"`
+	Version int64    `json:"version" in:"body" min:"1" doc:"the version whose values to restore (default: the one before the current version)"`
 	Keys    []string `json:"keys" in:"body" doc:"restore only these keys (default: all)"`
 	ConfigAuthor
 }

@@ -24,7 +24,7 @@ var (
 		Status: 201, Answer: "The session is a member.", Location: true, Event: "joined",
 	})
 	LeaveGroup = newRoute[GroupMemberName, GroupLeft](Info{
-		Method: "DELETE", Path: "/v1/groups/{id}/members/{member}", ID: "leaveGroup", Headers: Writing,
+		Method: "DELETE", Path: "/v1/groups/{id}/members/{member}", ID: "leaveGroup", Headers: removing, ManualKey: true,
 		Summary: "Remove a member: with `Coord-Session` only one of that session, otherwise any",
 		Answer:  "The member has left.",
 	})
@@ -41,6 +41,8 @@ type Groups struct {
 type GroupMemberName struct {
 	Named
 	Member string `json:"member" path:"member" required:"true" doc:"the member's ID"`
+
+	Token op.Zxid `json:"token" route:"leaveGroup" doc:"only the member that has joined with this token"`
 }
 
 // Join has the parameters of JoinGroup.
@@ -74,8 +76,9 @@ type GroupMember struct {
 
 // Joined confirms that a session is a member of a group.
 type Joined struct {
-	Group string `json:"group"`
-	ID    string `json:"id"`
+	Group string  `json:"group"`
+	ID    string  `json:"id"`
+	Token op.Zxid `json:"token,omitzero" doc:"tells this member from others with the same ID"`
 	Lease
 }
 

@@ -12,13 +12,13 @@ var (
 	PutMember = newRoute[MemberChange, Members](Info{
 		Method: "PUT", Path: "/v1/cluster/members/{id}", ID: "putMember", Needs: Administrator, Headers: administering,
 		Summary: "Add, promote or replace a member",
-		Detail: "Without `learner` and `replace`, this opens a seat for a new voter. A member with this name takes the seat when it " +
+		Detail: "Without `learner` and `replace`, this adds a voter. A member with this name joins when it " +
 			"starts on an empty directory. One change runs at a time; another one fails with `reconfig_in_progress`.",
 		Answer: planAccepted, OptionalBody: true,
 	})
 	DeleteMember = newRoute[MemberName, Members](Info{
 		Method: "DELETE", Path: "/v1/cluster/members/{id}", ID: "deleteMember", Needs: Administrator, Headers: administering,
-		Summary: "Remove a member or an open seat",
+		Summary: "Remove a member, or cancel its addition",
 		Detail: "This fails with `precondition_failed` for the last voter, or if no majority of the remaining voters is up. " +
 			"The removal waits while that majority needs a member that may stop.",
 		Answer: planAccepted,
@@ -32,9 +32,9 @@ var (
 	MayStopWith = newRoute[health.StopRequest, health.StopVerdict](Info{
 		Method: "POST", Path: "/v1/cluster/may-stop", ID: "mayStop", Needs: Administrator, Headers: Headers{Repeatable: true},
 		Summary: "Ask whether this member may stop",
-		Detail: "A yes means that a majority remains unless the response has `outage`, that the member can start again, and that its files have " +
-			"all its data. The other members and changes of the voters respect a yes until this member is back, or has gone on running " +
-			"for 5 minutes. After a no, ask again after a random pause of about half a second.",
+		Detail: "Permission to stop means that a majority remains unless the response has `outage`, that the member can start again, and that its " +
+			"files have all its data. The other members and changes of the voters then wait until this member is back, or has gone on running " +
+			"for 5 minutes. After a refusal, ask again after a random pause of about half a second.",
 		Answer: "The verdict.",
 	})
 )
@@ -57,7 +57,7 @@ type MemberChange struct {
 	MemberName
 	PeerAddr string `json:"peer_addr,omitempty" in:"body" doc:"host:port of a new member, until it reports its own"`
 	Learner  *bool  `json:"learner,omitempty" in:"body" doc:"true adds a member without a vote; false promotes a learner to a voter"`
-	Replace  *bool  `json:"replace,omitempty" in:"body" doc:"true opens a seat for a successor; false cancels a replacement, or the removal of a voter"`
+	Replace  *bool  `json:"replace,omitempty" in:"body" doc:"true lets a new member with this name replace it; false cancels a replacement, or the removal of a voter"`
 }
 
 // NextLeader has the parameter of PutLeader.

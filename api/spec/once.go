@@ -27,13 +27,13 @@ var (
 		Also: Response{Status: 200, Answer: "There is nothing to do.", Out: NotBegun{}},
 	})
 	EndOnce = newRoute[OnceResult, OnceFinished](Info{
-		Method: "POST", Path: "/v1/once/{id}/end", ID: "endOnce", Headers: InSession,
+		Method: "POST", Path: "/v1/once/{id}/end", ID: "endOnce", Headers: releasing, ManualKey: true,
 		Summary: "End the run of the session: the job has run in this period",
 		Detail:  "This also ends a lease that was made for the run. If the session doesn't run the job, the error is `not_holder`.",
 		Answer:  "The result is recorded.",
 	})
 	FailOnce = newRoute[OnceResult, OnceFinished](Info{
-		Method: "POST", Path: "/v1/once/{id}/fail", ID: "failOnce", Headers: InSession,
+		Method: "POST", Path: "/v1/once/{id}/fail", ID: "failOnce", Headers: releasing, ManualKey: true,
 		Summary: "End the run of the session as failed, so that the next client that asks runs the job",
 		Answer:  "The result is recorded.",
 	})

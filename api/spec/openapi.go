@@ -187,6 +187,35 @@ func joinOperation(i *Info, o, schemas object) {
 		}
 	}
 	content["schema"] = object{"oneOf": one}
+	separate(one, schemas)
+}
+
+// separate keeps a response from matching two alternatives of a oneOf, although they allow other fields. If one has all the
+// fields that another one requires, the latter excludes a field that only the former has. An anyOf would need no exclusions,
+// but would change the types of generated clients.
+func separate(alternatives []any, schemas object) {
+	var all []object
+	for _, s := range alternatives {
+		if name, ok := s.(object)["$ref"].(string); ok {
+			s = schemas[path.Base(name)]
+		}
+		all = append(all, s.(object))
+	}
+	lackedBy := func(s object) func(any) bool {
+		return func(field any) bool { return s["properties"].(object)[field.(string)] == nil }
+	}
+	for _, a := range all {
+		var excluded []any
+		for _, b := range all {
+			own := slices.IndexFunc(b["required"].([]any), lackedBy(a))
+			if own >= 0 && !slices.ContainsFunc(a["required"].([]any), lackedBy(b)) {
+				excluded = append(excluded, object{"required": []any{b["required"].([]any)[own]}})
+			}
+		}
+		if excluded != nil {
+			a["not"] = object{"anyOf": excluded}
+		}
+	}
 }
 
 // responseOf describes a response whose JSON is of the type out.
@@ -337,7 +366,7 @@ func schemaOf(t reflect.Type, schemas object) object {
 }
 
 // structSchema returns the schema of a structure itself. Within a oneOf it has to stand in place: there, oasdiff compares
-// references by their names.
+// references by their names. It allows other fields, because a later release may add some.
 func structSchema(t reflect.Type, schemas object) object {
 	properties, required := object{}, []any{}
 	for _, f := range Fields(t) {
@@ -358,7 +387,7 @@ func structSchema(t reflect.Type, schemas object) object {
 			required = append(required, f.Name)
 		}
 	}
-	return object{"type": "object", "additionalProperties": false, "required": required, "properties": properties}
+	return object{"type": "object", "required": required, "properties": properties}
 }
 
 // schema returns the schema of a field, with what its tags say about its values.

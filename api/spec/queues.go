@@ -39,13 +39,13 @@ var (
 		Summary: "Receive the first item",
 		Detail: "No other consumer gets the item until it is acknowledged or returned, or the session ends. Without " +
 			"`Coord-Session`, a lease is made for the item. It ends after `ttl`, unless it is kept alive at `renew`.",
-		Status: 201, Answer: "The item, and the token of this receipt.",
+		Status: 201, Answer: "The item, and the token of this delivery.",
 		Also: Response{Status: 204, Answer: "There is no item, or none has come in time."},
 	})
 	AckItem = newRoute[Receipt, Settled](Info{
 		Method: "DELETE", Path: "/v1/queues/{id}/items/{item}", ID: "ackItem", Headers: WritingOnce,
 		Summary: "Acknowledge an item, which deletes it",
-		Detail:  "If the receipt has ended, the error is `not_holder`.",
+		Detail:  "If the token is no longer that of the item's consumer, the error is `not_holder`.",
 		Answer:  "The item is deleted.",
 	})
 	ReturnItem = newRoute[Receipt, Settled](Info{
@@ -133,7 +133,7 @@ type ItemName struct {
 type Receipt struct {
 	Named
 	ItemName
-	Token op.Zxid `json:"token" required:"true" doc:"token of the receipt"`
+	Token op.Zxid `json:"token" required:"true" doc:"token with which the item was received"`
 }
 
 // Failure has the parameters of FailItem.
@@ -183,9 +183,9 @@ type QueueItem struct {
 	ID       string  `json:"id"`
 	Priority int     `json:"priority"`
 	Pushed   op.Time `json:"pushed"`
-	Attempts int64   `json:"attempts,omitempty" doc:"number of earlier receipts"`
+	Attempts int64   `json:"attempts,omitempty" doc:"number of earlier deliveries"`
 	Value
-	Token   op.Zxid      `json:"token,omitempty" doc:"of the receipt, if a consumer has the item"`
+	Token   op.Zxid      `json:"token,omitempty" doc:"of the delivery, if a consumer has the item"`
 	Session op.SessionID `json:"session,omitzero"`
 	Since   *op.Time     `json:"since,omitempty"`
 	Due     *op.Time     `json:"due,omitempty" doc:"when its delay ends, if it has one"`
@@ -206,10 +206,10 @@ func (p *Pushed) URL() string { return AckItem.URL(p.Queue, p.ID) }
 type Received struct {
 	Queue    string  `json:"queue"`
 	ID       string  `json:"id"`
-	Token    op.Zxid `json:"token" doc:"of the receipt"`
+	Token    op.Zxid `json:"token" doc:"identifies this delivery of the item"`
 	Priority int     `json:"priority"`
 	Pushed   op.Time `json:"pushed"`
-	Attempts int64   `json:"attempts,omitempty" doc:"number of receipts of the item, including this one"`
+	Attempts int64   `json:"attempts,omitempty" doc:"number of deliveries of the item, including this one"`
 	Value
 	Lease
 	Ack string `json:"ack" doc:"URL that acknowledges the item, by DELETE"`
@@ -234,7 +234,7 @@ type FailedItem struct {
 	ID       string  `json:"id"`
 	Priority int     `json:"priority"`
 	Pushed   op.Time `json:"pushed"`
-	Attempts int64   `json:"attempts" doc:"number of receipts"`
+	Attempts int64   `json:"attempts" doc:"number of deliveries"`
 	Since    op.Time `json:"since" doc:"when it was set aside"`
 	Reason   string  `json:"reason,omitempty" doc:"why its last attempt has failed"`
 	Value

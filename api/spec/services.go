@@ -32,7 +32,7 @@ var (
 		Method: "PUT", Path: "/v1/services/{name}/instances/{id}", ID: "registerInstance", Message: "register", Headers: WritingOnce,
 		Summary: "Register an instance, or change one of the same session",
 		Detail: "The instance lives as long as the session of `Coord-Session`. Without one, `ttl` makes a lease for it, whose ID and secret " +
-			"are in the response. Keep it alive with `PUT /v1/leases/{id}/keepalive`, and change the instance with the lease as " +
+			"are in the response. Keep it alive at the URL in `renew`, and change the instance with the lease as " +
 			"`Coord-Session`. With an `Idempotency-Key`, a retry finds the same lease. With `hold`, the instance lives as long as the connection.",
 		Answer: "The instance was registered before, and has changed.",
 		Also:   Response{Status: 201, Answer: "The instance is new.", Out: Instance{}}, Location: true, Event: "registered",
@@ -45,7 +45,7 @@ var (
 		Answer: "The instance as it is now.",
 	})
 	DeregisterInstance = newRoute[InstanceName, Deregistered](Info{
-		Method: "DELETE", Path: "/v1/services/{name}/instances/{id}", ID: "deregisterInstance", Message: "deregister", Headers: Writing,
+		Method: "DELETE", Path: "/v1/services/{name}/instances/{id}", ID: "deregisterInstance", Message: "deregister", Headers: removing, ManualKey: true,
 		Summary: "Remove an instance: with `Coord-Session` only one of that session, otherwise any", Answer: "The instance is removed.",
 	})
 )
@@ -59,6 +59,8 @@ type ServiceName struct {
 type InstanceName struct {
 	ServiceName
 	Instance string `json:"instance" path:"id" required:"true" doc:"the instance's ID"`
+
+	Token op.Zxid `json:"token" route:"deregisterInstance" doc:"only the instance that was registered with this token"`
 }
 
 // Resolve has the parameters of ResolveService.
@@ -145,6 +147,11 @@ type Instance struct {
 	Registered op.Time           `json:"registered"`
 	Session    op.SessionID      `json:"session,omitzero" doc:"the session or lease that it belongs to"`
 	Lease      *InstanceLease    `json:"lease,omitempty" doc:"the lease that was made for it"`
+
+	// Only the response to a registration has these.
+	Token   op.Zxid `json:"token,omitzero" doc:"tells this registration from others with the same ID"`
+	Renew   string  `json:"renew,omitempty" doc:"URL that keeps the session alive and confirms this registration, by PUT"`
+	Release string  `json:"release,omitempty" doc:"URL that removes this registration and no other, by DELETE"`
 }
 
 // InstanceLease is a lease that was made for an instance.

@@ -85,6 +85,9 @@ type SessionPage struct {
 // SessionName names a session or a lease.
 type SessionName struct {
 	ID string `json:"id" path:"id" schema:"SessionID" required:"true" doc:"the session's ID"`
+
+	Node  string  `json:"node" route:"keepAlive,keepLeaseAlive" doc:"with token: also confirm that the session still has this ephemeral node; otherwise the error is not_holder"`
+	Token op.Zxid `json:"token" route:"keepAlive,keepLeaseAlive" doc:"the zxid that has created node"`
 }
 
 // OpenSession has the parameters of SessionRoutes.Open.

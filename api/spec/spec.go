@@ -13,6 +13,7 @@
 //	default   the value of a number that is not given
 //	required  "true": a request must have the parameter
 //	only      "http" or "ws", if only HTTP or WebSocket has this field
+//	route     the IDs of the only routes that have this parameter, separated by commas, if several routes share its structure
 //	http      "always": a response over HTTP always has this field, although it has omitempty for WebSocket
 //	enum      the values of a text, separated by commas, or "true" or "false" for a flag that is always the same
 //	schema    the name of the field's schema in the components of the OpenAPI document, if its type doesn't say it
@@ -97,12 +98,16 @@ var (
 
 	// InSession is for requests that act in a session, and neither read nor write by themselves.
 	InSession = Headers{Request: []string{"inSession", "sessionSecret"}}
+	// releasing is InSession for requests that end a grant. A key is needed only to repeat one without a token.
+	releasing = Headers{Request: []string{"inSession", "sessionSecret", "idempotencyKey"}}
 	// Reading is for requests that read one state.
 	Reading = Headers{Request: []string{"consistencyHeader", "consistency", "max", "minZxid"}, Answer: readAnswer}
 	// Writing is for writes that can be repeated without harm.
 	Writing = Headers{[]string{"inSession", "sessionSecret", "fencingToken"}, writeAnswer, true}
 	// WritingOnce is for writes that need an idempotency key to be repeated.
 	WritingOnce = Headers{[]string{"inSession", "sessionSecret", "idempotencyKey", "fencingToken"}, writeAnswer, false}
+	// removing is Writing for requests that end a grant.
+	removing = Headers{WritingOnce.Request, writeAnswer, true}
 	// ReadingIf and WritingIf are for what has an ETag.
 	ReadingIf = Headers{Request: append(slices.Clip(Reading.Request), "unlessTag"), Answer: append(slices.Clip(readAnswer), "ETag")}
 	WritingIf = Headers{
@@ -152,7 +157,7 @@ func newRoute[In, Out any](i Info) Route[In, Out] {
 // register isn't generic, so that Go compiles it once. For the same reason, Info has no private methods, and its
 // methods aren't inlined: Go compiles a wrapper of each method for each Route.
 func register(i Info, in, out reflect.Type) *Info {
-	i.In, i.Out = Fields(in), out
+	i.In, i.Out = fieldsOf(in, i.ID), out
 	variables := regexp.MustCompile(`{(\w+)}`).FindAllString(i.Path, -1)
 	for n := range i.In {
 		i.In[n].Arg = 1 + slices.Index(variables, "{"+i.In[n].Tag.Get("path")+"}")
@@ -218,11 +223,17 @@ func (i *Info) Waits() bool {
 }
 
 // Fields returns the fields of a structure and of those embedded in it.
-func Fields(t reflect.Type) []Field {
+func Fields(t reflect.Type) []Field { return fieldsOf(t, "") }
+
+// fieldsOf is Fields, with the fields that only the route with this ID has.
+func fieldsOf(t reflect.Type, route string) []Field {
 	var list []Field
 	for _, f := range reflect.VisibleFields(t) {
 		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
 		if f.Anonymous || !f.IsExported() || name == "" || name == "-" {
+			continue
+		}
+		if only, ok := f.Tag.Lookup("route"); ok && !slices.Contains(strings.Split(only, ","), route) {
 			continue
 		}
 		most := int64(math.MaxInt64)
@@ -339,5 +350,6 @@ type Lease struct {
 	Session   op.SessionID `json:"session,omitzero" http:"always"`
 	Secret    string       `json:"secret,omitempty" doc:"of the session, if it was made for the request"`
 	ExpiresIn Duration     `json:"expires_in,omitzero" http:"always" doc:"when the session expires without a keep-alive"`
-	Renew     string       `json:"renew,omitempty" doc:"URL that keeps the session alive, by PUT, if it was made for the request"`
+	Renew     string       `json:"renew,omitempty" doc:"URL that keeps the session alive and confirms this grant, by PUT"`
+	Release   string       `json:"release,omitempty" doc:"URL that ends this grant and no other: by DELETE for a member of a group, otherwise by POST"`
 }

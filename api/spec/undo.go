@@ -7,10 +7,11 @@ import (
 
 // UndoSubtree brings back a deletion or an older state.
 var UndoSubtree = newRoute[Undo, UndoLine](Info{
-	Method: "POST", Path: "/v1/undo/{path}", ID: "undoSubtree", Group: "nodes", Headers: Headers{Repeatable: true},
+	Method: "POST", Path: "/v1/undo/{path}", ID: "undoSubtree", Group: "nodes",
 	Summary: "Bring back deleted nodes, or restore a subtree to an earlier state",
 	Detail: "The member reads its journal, and writes with the rights of the caller. It checks the limits first. A large undo takes several " +
-		"transactions, and the same request continues one that was interrupted. **Status 200 doesn't mean success:** the last line says how the undo has ended.",
+		"transactions, and the same request continues one that was interrupted. Without `compared`, a repetition also takes back what " +
+		"clients have done since. **Status 200 doesn't mean success:** the last line says how the undo has ended.",
 	Answer: "A stream with one such object in each line, at least every few seconds.", Formats: []string{"application/x-ndjson"},
 })
 
@@ -46,9 +47,9 @@ type UndoLine struct {
 
 // UndoStart says which states an undo compares.
 type UndoStart struct {
-	Zxid     op.Zxid `json:"zxid" doc:"of the old state, or the last one before the deletion"`
+	Zxid     op.Zxid `json:"zxid" doc:"of the state to restore, or the last one before the deletion"`
 	Compared op.Zxid `json:"compared" doc:"the zxid of the last change that counts"`
-	Missing  bool    `json:"missing,omitempty" doc:"the node didn't exist in the old state, so the undo deletes it"`
+	Missing  bool    `json:"missing,omitempty" doc:"the node didn't exist in the state to restore, so the undo deletes it"`
 }
 
 // UndoChange is what an undo does with a node.

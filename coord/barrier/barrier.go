@@ -51,8 +51,8 @@ func (b *Barrier) Closed(ctx context.Context) (closed bool, err error) {
 	return closed, err
 }
 
-// Wait waits until the barrier is lifted. It returns at once if the barrier isn't closed. The error is ctx's, or the
-// reason why the Client or Session has ended.
+// Wait waits until the barrier is lifted, even if it is closed again at once. It returns at once if the barrier isn't closed. The
+// error is ctx's, or the reason why the Client or Session has ended.
 func (b *Barrier) Wait(ctx context.Context) error {
 	return b.do(func() error { return following.Why(b.via.Conn(), b.b.Wait(ctx)) })
 }
@@ -115,10 +115,12 @@ func (l *Latch) Wait(ctx context.Context) error {
 	if l.err != nil {
 		return l.err
 	}
-	return following.Why(l.via.Conn(), l.l.Wait(ctx))
+	_, err := l.l.Wait(ctx)
+	return following.Why(l.via.Conn(), err)
 }
 
-// Delete deletes the latch, so that it can be set again. The error is ErrNotSet if it doesn't exist.
+// Delete deletes the latch, so that it can be set again. The error is ErrNotSet if it doesn't exist, or coord.ErrTooLarge
+// if it has more counts than one transaction may delete.
 func (l *Latch) Delete(ctx context.Context) error {
 	if l.err != nil {
 		return l.err
@@ -126,7 +128,7 @@ func (l *Latch) Delete(ctx context.Context) error {
 	return l.l.Delete(ctx)
 }
 
-// ErrNotIn is the error if the session hasn't entered the double barrier, or has already left it.
+// ErrNotIn is the error if the session hasn't entered the double barrier, or is no longer in it.
 var ErrNotIn error = &coord.Error{Code: op.NotHolder}
 
 // Double is a double barrier for a fixed number of participants, each with its own session. Only one goroutine at a
@@ -147,7 +149,7 @@ func NewDouble(s *coord.Session, name string, n int) *Double {
 // Enter waits until n participants have entered. More than n can enter before the round begins. A participant that
 // arrives during a round waits for the next one. If ctx ends first, this one leaves again, in the background if
 // need be. The error is coord.ErrNodeExists if the session has already entered, or if the other participants have
-// another n.
+// another n. It is ErrNotIn if another client removes the participant.
 func (d *Double) Enter(ctx context.Context) error {
 	if d.err != nil {
 		return d.err
@@ -159,8 +161,8 @@ func (d *Double) Enter(ctx context.Context) error {
 }
 
 // Leave waits until all participants have left or their sessions have ended. Call it after Enter has returned nil;
-// otherwise the error is ErrNotIn. If ctx ends first, this participant still leaves, as soon as the client reaches a
-// member of the cluster.
+// otherwise, or if another client has removed the participant, the error is ErrNotIn. If ctx ends first, this participant still
+// leaves, as soon as the client reaches a member of the cluster. A second call waits again for the same round.
 func (d *Double) Leave(ctx context.Context) error {
 	if d.err != nil {
 		return d.err

@@ -192,7 +192,7 @@ func Update(
 	ctx context.Context, c Source, app string, f func(values map[string]string) error, opts ...CommitOption,
 ) (Version, error) {
 	for {
-		now, err := Get(ctx, c, app)
+		now, err := appconfig.New(c.Conn()).Get(ctx, app, op.ReadOptions{Level: op.Linearizable})
 		if err != nil {
 			return Version{}, err
 		}
@@ -200,7 +200,8 @@ func Update(
 		if err := f(values); err != nil {
 			return Version{}, err
 		}
-		v, err := Replace(ctx, c, app, values, append(slices.Clone(opts), IfUnchanged(now.Version))...)
+		exact := func(x *appconfig.Change) { x.Exact = true }
+		v, err := Replace(ctx, c, app, values, append(slices.Clone(opts), IfUnchanged(Version{Zxid: now.Tag().Mzxid}), exact)...)
 		if !moved(err) {
 			return v, err
 		}
@@ -216,8 +217,7 @@ func moved(err error) bool {
 // Rollback restores all values of an earlier version in one transaction, as a new version, which it returns. The error
 // is coord.ErrNoNode if the earlier version is no longer stored.
 func Rollback(ctx context.Context, c Source, app string, number int64, opts ...CommitOption) (Version, error) {
-	done, err := appconfig.New(c.Conn()).Rollback(ctx, app, number, change(opts))
-	return version(done.Version), err
+	return rollback(ctx, c, app, number, change(opts))
 }
 
 // RollbackKeys is like Rollback, but restores only these keys. Keys that had no value in the earlier version are
@@ -227,7 +227,11 @@ func RollbackKeys(
 ) (Version, error) {
 	x := change(opts)
 	x.Keys = append([]string{}, keys...) // not nil, which means all keys
-	done, err := appconfig.New(c.Conn()).Rollback(ctx, app, number, x)
+	return rollback(ctx, c, app, number, x)
+}
+
+func rollback(ctx context.Context, c Source, app string, number int64, x appconfig.Change) (Version, error) {
+	done, err := appconfig.New(c.Conn()).Rollback(ctx, app, max(number, 0), x) // no number means appconfig.Previous
 	return version(done.Version), err
 }
 

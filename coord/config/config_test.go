@@ -156,3 +156,23 @@ func TestWatch(t *testing.T) {
 		}
 	})
 }
+
+// TestUpdateAfterDirectWrite: Update doesn't overwrite a value that was written as a node in the meantime.
+func TestUpdateAfterDirectWrite(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, cluster *coordtest.Cluster) {
+		ctx, c := t.Context(), cluster.Client(t)
+		if _, err := config.Set(ctx, c, "shop", map[string]string{"a": "1"}); err != nil {
+			t.Fatal(err)
+		}
+		_, err := config.Update(ctx, c, "shop", func(values map[string]string) (err error) {
+			if values["a"] == "1" {
+				_, err = c.Set(ctx, "/config/shop/a", []byte("2"))
+			}
+			values["b"] = "1"
+			return err
+		})
+		if now, _ := config.Get(ctx, c, "shop"); err != nil || now.Values["a"] != "2" || now.Values["b"] != "1" {
+			t.Errorf("the values are %v, and the error is %v; want a=2 and b=1", now.Values, err)
+		}
+	})
+}

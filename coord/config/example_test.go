@@ -42,7 +42,7 @@ func Example() {
 		log.Fatal(err)
 	}
 
-	shop, err := config.Bind[Shop](ctx, client, "shop", config.Default(Shop{Timeout: time.Second}))
+	shop, err := config.Bind[Shop](ctx, client, "shop", config.Default(Shop{Timeout: time.Second}), config.IgnoreUnknown())
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -85,12 +85,14 @@ func (f filler) parse(to reflect.Value, text string) error {
 	return parse(to, text)
 }
 
+var errNoField = errors.New("there is no field for the key")
+
 func (f filler) unknown(key string, ps parts) (errs []error) {
 	if !f.strict {
 		return nil
 	}
 	for _, rest := range slices.Sorted(maps.Keys(ps)) {
-		errs = append(errs, fmt.Errorf("there is no field for the key %s", quoted(key+rest)))
+		errs = append(errs, fmt.Errorf("%w %s", errNoField, quoted(key+rest)))
 	}
 	return errs
 }

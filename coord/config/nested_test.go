@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coord-kv/coord/internal/base/userfile"
+	"github.com/coord-kv/coord/internal/base/datafile"
 )
 
 type backend struct {
@@ -34,7 +34,7 @@ type fromFile struct {
 
 func decodeFile(t *testing.T, to *fromFile, strict bool, file string) error {
 	t.Helper()
-	values, err := userfile.Values("app.yaml", []byte(file))
+	values, err := datafile.Values("app.yaml", []byte(file))
 	if err != nil {
 		t.Fatal(err)
 	}

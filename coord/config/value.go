@@ -18,8 +18,8 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Validator can be implemented by a type that is passed to Bind, or by a pointer to it. If Validate returns an error,
-// the version is invalid. Validate must not change or keep the value.
+// Validator can be implemented by a type that is passed to Bind, or by a pointer to it. If Validate returns an error
+// or panics, the version is invalid. Validate must not change or keep the value.
 type Validator interface{ Validate() error }
 
 // ErrDeleted means that the whole configuration was deleted. The last valid version stays in use.
@@ -27,7 +27,7 @@ var ErrDeleted = errors.New("the configuration was deleted")
 
 // ErrUnconfirmed is passed to the function of OnError if no member has answered a check of CheckEvery. The Value may be out
 // of date until AsOf advances again.
-var ErrUnconfirmed = errors.New("no member has confirmed that it is the newest version")
+var ErrUnconfirmed = errors.New("no member has confirmed that the values in use are the newest version")
 
 // InvalidError means that a version can't be used. The last valid version stays in use.
 type InvalidError struct {
@@ -41,7 +41,11 @@ func (e *InvalidError) Error() string {
 	if e.Err == ErrDeleted {
 		return fmt.Sprintf("config: %s: %v; the last version stays in use", e.Name, e.Err)
 	}
-	return fmt.Sprintf("config: version %d of %s is invalid: %v", e.Version.Number, e.Name, e.Err)
+	text := fmt.Sprintf("config: version %d of %s is invalid: %v", e.Version.Number, e.Name, e.Err)
+	if errors.Is(e.Err, errNoField) {
+		text += "; to accept the keys of a newer program, use config.IgnoreUnknown"
+	}
+	return text
 }
 
 // Unwrap returns Err.
@@ -137,7 +141,13 @@ type state[T any] struct {
 // Strings, integers, floating-point numbers, booleans, durations (1m30s) and []byte are written as plain text. Types
 // that implement encoding.TextUnmarshaler decode themselves. A pointer is nil if its key doesn't exist. All other types
 // are decoded from JSON. A map, a pointer to a struct and the type any can also be decoded from the keys that begin with
-// their own key and a dot, as coord config set -f stores a mapping.
+// their own key and a dot, as coord config set -f stores a mapping. Names in a map may contain dots, except in a map of
+// maps or of any. A map replaces its default as a whole.
+//
+// A list of such a file fits a slice, an array or any: [80, 443] also fits []string, and [1s, 5s] fits []time.Duration.
+// Texts such as yes, off, 1_000, 0x1f, .inf and 2026-01-02 fit a string, or the boolean, number or time.Time that YAML
+// means; 010 is 10. The fields of a struct in a map, a list or a pointer are found by their config tags or their names in
+// JSON; required has no effect inside a list.
 func Bind[T any](ctx context.Context, c Source, name string, opts ...Option) (*Value[T], error) {
 	b := binding{every: 10 * time.Second, first: 10 * time.Second}
 	for _, o := range opts {
@@ -181,16 +191,31 @@ func (v *Value[T]) prepare(b *binding) error {
 	if err != nil {
 		return err
 	}
-	v.decode = func(c appconfig.Config) (T, error) {
-		value := initial
-		err := texts(reflect.ValueOf(&value).Elem(), c)
-		if x, ok := any(&value).(Validator); ok && err == nil {
+	v.decode = func(c appconfig.Config) (value T, err error) {
+		defer func() {
+			if p := recover(); p != nil { // it would end every program that follows this configuration
+				err = fmt.Errorf("panic: %v", p)
+			}
+		}()
+		value = initial
+		err = texts(reflect.ValueOf(&value).Elem(), c)
+		if x := validatorOf(reflect.ValueOf(&value)); x != nil && err == nil {
 			err = x.Validate()
 		}
 		if validate != nil && err == nil {
 			err = validate(value)
 		}
 		return value, err
+	}
+	return nil
+}
+
+// validatorOf returns the first Validator in a chain of pointers, or nil.
+func validatorOf(p reflect.Value) Validator {
+	for ; p.Kind() == reflect.Pointer && !p.IsNil(); p = p.Elem() {
+		if x, ok := p.Interface().(Validator); ok {
+			return x
+		}
 	}
 	return nil
 }

@@ -113,7 +113,7 @@ func TestBind(t *testing.T) {
 			"{20 hello} {30 open} true",
 			`config: version 3 of shop is invalid: the value of "limit" isn't an integer of 64 bits`,
 			"config: version 5 of shop is invalid: limit is below 0",
-			`config: version 7 of shop is invalid: there is no field for the key "limt"`,
+			`config: version 7 of shop is invalid: there is no field for the key "limt"; to accept the keys of a newer program, use config.IgnoreUnknown`,
 			"config: shop: the configuration was deleted; the last version stays in use",
 		}
 		if strings.Join(said, "\n") != strings.Join(want, "\n") {
@@ -419,5 +419,35 @@ func TestConcurrently(t *testing.T) {
 		}
 		all.Wait()
 		await(t, v, func() bool { return v.Get().Limit == 80 })
+	})
+}
+
+// workers is invalid without Count, by a panic, and if Count is 0.
+type workers struct{ Count *int }
+
+func (w *workers) Validate() error {
+	if *w.Count == 0 {
+		return errors.New("no workers")
+	}
+	return nil
+}
+
+// TestBindPointer: Validate is also called for a pointer type, and its panic makes the version invalid.
+func TestBindPointer(t *testing.T) {
+	inBubble(t, 1, func(t *testing.T, cluster *coordtest.Cluster) {
+		c := cluster.Client(t)
+		if _, err := c.Create(t.Context(), "/workers", []byte(`{"Count":8}`)); err != nil {
+			t.Fatal(err)
+		}
+		v := bind[*workers](t, c, "/workers")
+		for _, data := range []string{`{"Count":0}`, `{}`} {
+			if _, err := c.Set(t.Context(), "/workers", []byte(data)); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute) // virtual
+			if got := v.Get().Count; got == nil || *got != 8 || v.Err() == nil {
+				t.Errorf("after %s, the value is %+v, and the error %v; want the first value and an error", data, v.Get(), v.Err())
+			}
+		}
 	})
 }

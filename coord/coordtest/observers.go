@@ -19,7 +19,7 @@ func (c *Cluster) addObserver(n *node) {
 	ctx, cancel := context.WithTimeout(context.Background(), readyLimit)
 	defer cancel()
 	m := c.anyRunning()
-	c.poll("the cluster has no seat for "+n.name, func() bool {
+	c.poll("the cluster has no member "+n.name, func() bool {
 		m.Do(ctx, &op.Request{Op: &op.SetMember{Name: n.name, Action: op.AddLearner}, Auth: []op.Identity{op.Super}})
 		return slices.ContainsFunc(m.Status().Plan.Members, func(p op.MemberProgress) bool { return p.Name == n.name })
 	})

@@ -77,8 +77,13 @@ func (c *Check) probe(ctx context.Context) (err error) {
 	return c.Probe(ctx)
 }
 
-// Warn wraps an error so that the instance gets the status Warning, which keeps it usable.
-func Warn(err error) error { return &warning{err} }
+// Warn wraps an error so that the instance gets the status Warning, which keeps it usable. Warn(nil) is nil.
+func Warn(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &warning{err}
+}
 
 type warning struct{ error }
 

@@ -8,7 +8,8 @@
 //
 // # Guarantees
 //
-//   - An instance is removed when its Registration is closed, or when the session that registered it ends.
+//   - An instance is removed when its Registration is closed, or when the session that registered it ends. A
+//     Registration never affects a later instance with the same id.
 //   - The status of an instance comes from its own checks and from SetStatus. With checks, it is critical until
 //     they have passed. If a status can't be written, it is written after the next check.
 //   - If an operator has set a worse status over HTTP, that status stays until an operator changes it, also if the id is

@@ -64,7 +64,7 @@ func Example() {
 	health := discovery.HTTP(fmt.Sprintf("http://127.0.0.1:%d/health", port))
 	err = discovery.Keep(ctx, client.Keeper(nil),
 		discovery.Instance{Service: "web", ID: "web-1", Address: "127.0.0.1", Port: port, Tags: []string{"v1"}},
-		discovery.WithChecks(health))
+		discovery.WithChecks(health), discovery.Replace())
 	fmt.Println(err)
 
 	instances, err := discovery.Resolve(context.Background(), client, "web")

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/internal/background"
+	"github.com/coord-kv/coord/coord/internal/hold"
 	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
@@ -58,7 +60,7 @@ func StatusFrom(statuses <-chan Status) RegisterOption {
 // Registration is a registered instance. It is safe for concurrent use.
 type Registration struct {
 	at      Instance
-	made    discovery.Instance
+	czxid   op.Zxid // identifies the instance, whose id and session a later registration may share
 	conn    recipe.Conn
 	r       *discovery.Registry
 	checks  []Check
@@ -71,12 +73,17 @@ type Registration struct {
 	written health        // zero if the outcome of a write is unknown
 
 	mu       sync.Mutex
-	verdicts []verdict // by index of the check
+	made     discovery.Instance // as it was last written
+	verdicts []verdict          // by index of the check
 }
 
 // Register registers an instance, and runs its checks until the Registration is closed or the session ends. It returns
 // after the instance was registered. With checks, the instance is Critical until they have passed; they start at once.
-// ctx applies only to the call. If the call fails because ctx has ended, it leaves no new instance behind.
+// ctx applies only to the call. If the call fails because ctx has ended, it leaves no new instance behind, but may have
+// ended the one that it was to replace.
+//
+// If this session has an instance with this id, Register replaces it in one transaction, and the earlier Registration ends
+// with ErrGone.
 //
 // The error is coord.ErrNodeExists if another session has an instance with this id, and a *coord.Error that describes
 // the problem if the instance is invalid.
@@ -122,17 +129,13 @@ func (o *registering) register(ctx context.Context, s *coord.Session, x Instance
 	now := r.healthLocked()
 	rec.Status, rec.Reason = discovery.Status(now.status), now.reason
 	made, err := background.Obtain(ctx, r.conn, func(ctx context.Context) (discovery.Instance, error) {
-		return discovery.New(background.Steady(r.conn)).Register(ctx, rec, o.replace)
-	}, func(ctx context.Context, x discovery.Instance) error {
-		if !x.Created() { // it belongs to an earlier Register
-			return nil
-		}
-		return r.r.Quit(ctx, x)
-	})
+		return discovery.New(background.Steady(r.conn)).RegisterAnew(ctx, rec, o.replace)
+	}, r.r.Quit)
 	if err != nil {
 		return nil, err
 	}
 	r.at = instance(made)
+	r.czxid = made.Czxid()
 	r.made = made
 	r.written = now
 	r.ctx, r.end = context.WithCancelCause(s.Context())
@@ -149,6 +152,9 @@ func (o *registering) register(ctx context.Context, s *coord.Session, x Instance
 // waits, and k reports coord.ErrNodeExists. Keep returns ErrGone if another client deregisters or replaces the instance, and
 // otherwise the errors of Register and coord.Keeper.Run. If the instance has left because its status couldn't be written, k
 // reports that, and Keep registers it again.
+//
+// In an outage, k reports a gap, but the checks go on, and Keep resumes the session unless the cluster has ended it. A healthy
+// instance therefore stays usable when the outage ends.
 func Keep(ctx context.Context, k *coord.Keeper, x Instance, opts ...RegisterOption) error {
 	o := newRegistering(x, opts)
 	following, stop := context.WithCancel(ctx)
@@ -158,16 +164,18 @@ func Keep(ctx context.Context, k *coord.Keeper, x Instance, opts ...RegisterOpti
 	follower.Go(func() { o.own.follow(following, o.statuses) })
 	return k.Run(ctx, func(ctx context.Context, s *coord.Session, ready func()) error {
 		r, err := o.register(ctx, s, x)
+		if errors.Is(err, coord.ErrNodeExists) {
+			return fmt.Errorf("%w; to take the place of an earlier run at once, use discovery.Replace", err)
+		}
 		if err != nil {
 			return err
 		}
 		defer r.tasks.Wait()
 		defer r.end(coord.ErrClosed) // the end of the session deregisters it
 		ready()
-		select {
-		case <-ctx.Done():
-		case <-r.ctx.Done():
-		}
+		registered, cancel := hold.Within(ctx, r.ctx)
+		defer cancel()
+		r.conn.(recipe.Endurer).Endure(registered)
 		err = context.Cause(r.ctx)
 		if errors.Is(err, errUnwritten) {
 			_ = s.Close(following) // Run begins again, and the next session ends this one if necessary
@@ -227,14 +235,24 @@ func (r *Registration) Close(ctx context.Context) error {
 	if !first {
 		return nil
 	}
-	err := background.Finish(ctx, r.conn, func(ctx context.Context) error { return r.r.Deregister(ctx, r.at.Service, r.at.ID, true) })
-	if gone(err) {
-		return nil
-	}
-	return err
+	return background.Finish(ctx, r.conn, r.quit)
 }
 
-// gone reports whether an error means that the instance doesn't exist, or belongs to another session.
+// quit removes the instance, unless it is gone already.
+func (r *Registration) quit(ctx context.Context) error {
+	if err := r.r.Quit(ctx, r.lastWritten()); !gone(err) {
+		return err
+	}
+	return nil
+}
+
+func (r *Registration) lastWritten() discovery.Instance {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.made
+}
+
+// gone reports whether an error means that the instance doesn't exist, or was replaced.
 func gone(err error) bool {
 	return errors.Is(err, &op.Error{Code: op.NoNode}) || errors.Is(err, &op.Error{Code: op.NotHolder})
 }
@@ -291,7 +309,7 @@ func (r *Registration) oversee(s *coord.Session) {
 		if err != nil {
 			return false, 0, err
 		}
-		return res.Stat.EphemeralOwner == conn.Session(), res.Zxid, nil
+		return res.Stat.Czxid == r.czxid, res.Zxid, nil
 	}
 	deleted := watch.Filter{Path: path, Types: watch.TypesOf(op.Deleted)}
 	for logged := false; r.ctx.Err() == nil; logged = true {

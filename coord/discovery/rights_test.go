@@ -61,3 +61,20 @@ func TestRemovedWithoutRightToRead(t *testing.T) {
 		}
 	})
 }
+
+// TestCloseWithoutRights: a program can deregister its instance after it has lost all rights.
+func TestCloseWithoutRights(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx := w.Context()
+		r := register(w.T, w.Session(), "a")
+		if err := r.SetStatus(ctx, discovery.Warning); err != nil {
+			w.Fatal(err)
+		}
+		adminOnly := []op.ACL{{Perms: op.Admin, Scheme: "world", ID: "anyone"}}
+		clustertest.Must(w.Client.Conn().Do(ctx, &op.SetACL{Path: "/services/web/a", ACL: adminOnly, Version: op.AnyVersion}))
+		if err := r.Close(ctx); err != nil {
+			w.Error(err)
+		}
+		register(w.T, w.Session(), "a") // the id is free
+	})
+}

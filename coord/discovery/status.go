@@ -91,9 +91,12 @@ func (r *Registration) write(ctx context.Context) (misleading bool, err error) {
 	if now == r.written {
 		return false, nil
 	}
-	_, err = r.r.SetStatus(ctx, r.at.Service, r.at.ID, discovery.Status(now.status), now.reason, true)
+	made, err := r.r.Report(ctx, r.lastWritten(), discovery.Status(now.status), now.reason)
 	switch {
 	case err == nil:
+		r.mu.Lock()
+		r.made = made
+		r.mu.Unlock()
 		r.written = now
 		return false, nil
 	case gone(err):
@@ -112,7 +115,7 @@ func (r *Registration) leave(s *coord.Session, why error) {
 	r.end(why)
 	ctx := context.WithoutCancel(r.ctx)
 	go func() { // not a task: in an outage, it ends only with the session, and Registration.Close mustn't wait for that
-		if err := r.r.Quit(ctx, r.made); err != nil && !gone(err) {
+		if r.quit(ctx) != nil {
 			_ = s.Close(ctx) // after an error, the Client goes on trying
 		}
 	}()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -111,5 +112,65 @@ func TestProbePanics(t *testing.T) {
 		if x := clustertest.Must(discovery.Resolve(w.Context(), w.Client, "web"))[0]; x.Status != discovery.Critical || x.Reason != "panic: nil map" {
 			w.Errorf("%+v", x)
 		}
+	})
+}
+
+// TestRegisterAgain: a second registration in the same session ends the first, which then can't affect the instance.
+func TestRegisterAgain(t *testing.T) {
+	for _, touch := range []func(context.Context, *discovery.Registration){
+		func(ctx context.Context, old *discovery.Registration) { old.Close(ctx) },
+		func(ctx context.Context, old *discovery.Registration) { old.SetStatus(ctx, discovery.Critical) },
+		func(context.Context, *discovery.Registration) {},
+	} {
+		clustertest.Run(t, 1, func(w *clustertest.World) {
+			s := w.Session()
+			old := register(w.T, s, "a")
+			now := register(w.T, s, "a")
+			touch(w.Context(), old)
+			time.Sleep(time.Minute)
+			if got := resolve(w.T, w.Client); got != "a passing" || now.Context().Err() != nil || old.Context().Err() == nil {
+				w.Errorf("the service has %q; the old registration ended with %v, and the new one with %v",
+					got, context.Cause(old.Context()), context.Cause(now.Context()))
+			}
+		})
+	}
+}
+
+// TestKeepThroughOutage: the end of an outage changes nothing for a healthy instance, and shows one that has failed meanwhile.
+func TestKeepThroughOutage(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx, stop := context.WithCancel(w.Context())
+		var keeping sync.WaitGroup
+		defer keeping.Wait()
+		defer stop()
+		var probes [2]switched
+		for i, id := range []string{"a", "b"} {
+			x := instanceA
+			x.ID = id
+			probes[i].set(nil)
+			keeping.Go(func() {
+				discovery.Keep(ctx, w.Client.Keeper(nil, coord.TTL(clustertest.TTL)), x, discovery.WithChecks(probes[i].check()))
+			})
+		}
+		await(w.T, w.Client, "a passing, b passing")
+		before := clustertest.Must(w.Client.Get(ctx, "/services/web/a")).Stat
+		w.Cluster.Kill(0)
+		time.Sleep(time.Minute)
+		probes[1].set(errors.New("broken"))
+		time.Sleep(time.Minute)
+		w.Cluster.Restart(0)
+		time.Sleep(time.Minute)
+		after := clustertest.Must(w.Client.Get(ctx, "/services/web/a")).Stat
+		if got := resolve(w.T, w.Client); got != "a passing, b critical" || after.Mzxid != before.Mzxid {
+			w.Errorf("the service has %q; a was last written at %d, and before the outage at %d", got, after.Mzxid, before.Mzxid)
+		}
+	})
+}
+
+// TestWarnWithoutError: a probe can pass any result through Warn.
+func TestWarnWithoutError(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		register(w.T, w.Session(), "a", discovery.WithChecks(discovery.Check{Probe: func(context.Context) error { return discovery.Warn(nil) }}))
+		await(w.T, w.Client, "a passing")
 	})
 }

@@ -2,7 +2,7 @@
 //
 //	err := election.Keep(ctx, client.Keeper(nil), "scheduler", func(ctx context.Context, term *election.Term) error {
 //		return schedule(ctx, term.Token()) // ctx ends when the leadership is lost
-//	}, election.Candidate("host-1"))
+//	}, election.Candidate("host-1"), election.RetryAfter(10*time.Second))
 //
 // # Guarantees
 //
@@ -26,6 +26,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"sync/atomic"
 	"time"
 
 	"github.com/coord-kv/coord/coord"
@@ -98,6 +99,7 @@ func New(s *coord.Session, name string, opts ...Option) *Election {
 func (e *Election) Campaign(ctx context.Context) (*Term, error) {
 	won, err := background.Obtain(ctx, e.s.Conn(), func(ctx context.Context) (*lock.Term, error) {
 		c := e.c
+		c.Grace = max(c.Grace, e.s.TTL())
 		c.Waiting = background.InCaller(ctx, c.Waiting)
 		r, err := lock.NewElection(e.s.Conn(), c)
 		if err != nil {
@@ -140,33 +142,17 @@ func (e *Election) Run(ctx context.Context, lead func(ctx context.Context, term 
 	}
 }
 
-// Keep is like Run, but outlives a session: it campaigns again in a new one. k reports the times in which the program is no
-// candidate. Keep returns when ctx ends, when lead returns while it is still the leader, or with an error of Campaign or
-// coord.Keeper.Run.
-func Keep(ctx context.Context, k *coord.Keeper, name string, lead func(ctx context.Context, term *Term) error, opts ...Option) error {
-	return k.Run(ctx, func(ctx context.Context, s *coord.Session, ready func()) error {
-		e := New(s, name, opts...)
-		waiting := e.c.Waiting
-		e.c.Waiting = func(ahead int) {
-			ready()
-			if waiting != nil {
-				waiting(ahead)
-			}
-		}
-		return e.Run(ctx, func(ctx context.Context, term *Term) error {
-			ready()
-			return lead(ctx, term)
-		})
-	})
-}
-
 // lead calls f and then resigns. It reports whether the term was already lost.
 func (t *Term) lead(ctx context.Context, f func(context.Context, *Term) error) (lost bool, err error) {
 	within, cancel := t.hold.Within(ctx)
 	defer cancel()
 	defer func() {
+		if t.resigned.Load() { // f has done it
+			lost = t.won.Transferred()
+			return
+		}
 		resigned := t.Resign(ctx)
-		lost = errors.Is(resigned, ErrNotLeader)
+		lost = errors.Is(resigned, ErrNotLeader) || t.won.Transferred()
 		if !lost && resigned != nil {
 			err = errors.Join(err, fmt.Errorf("couldn't resign: %w", resigned))
 		}
@@ -180,6 +166,8 @@ type Term struct {
 	token coord.Token
 	won   *lock.Term
 	hold  *hold.Hold
+
+	resigned atomic.Bool // a call of Resign has ended the term
 }
 
 // Candidate returns the id of the leader.
@@ -195,8 +183,14 @@ func (t *Term) Context() context.Context { return t.hold.Context() }
 // Resign ends the context and the term, and withdraws the candidate. If the term was already lost, the error is
 // ErrNotLeader or coord.ErrSessionExpired. If ctx ends before the response arrives, the error is ctx's. The client then
 // goes on trying to resign, and the term ends with the session at the latest.
+//
+// Call Resign also after the context has ended, once the work has stopped: after a Transfer, the next leader waits for it.
 func (t *Term) Resign(ctx context.Context) error {
-	return t.hold.Release(ctx, t.won.Resign)
+	err := t.hold.Release(ctx, t.won.Resign)
+	if err == nil {
+		t.resigned.Store(true)
+	}
+	return err
 }
 
 // Via is a *coord.Client or a *coord.Session.
@@ -275,9 +269,12 @@ func Names(ctx context.Context, via Via) iter.Seq2[string, error] {
 	return recipe.Names(ctx, via.Conn(), recipe.ElectionsDir)
 }
 
-// Transfer makes another candidate the leader: the one whose id is to. The history names by as the one who did this. The
-// old leader's context ends when its client notices the loss. If it uses Run, it becomes a candidate again, behind the
-// others. The error is ErrNoCandidate if there is no such candidate.
+// Transfer makes another candidate the next leader, whatever its priority: the one whose id is to. The history names by as
+// the one who did this. The error is ErrNoCandidate if there is no such candidate.
+//
+// Transfer doesn't wait. It ends the old leader's context, and the new term begins when that leader has resigned, as Run
+// does after its function has returned. A leader that hasn't resigned after its session's TTL, but at least 15 seconds, is
+// removed. With Run, the old leader becomes a candidate again, behind the others.
 func Transfer(ctx context.Context, via Via, name, to, by string) error {
 	return lock.Transfer(ctx, via.Conn(), name, to, by)
 }

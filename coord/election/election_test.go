@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -104,6 +105,10 @@ func TestRun(t *testing.T) {
 		}
 		if err := election.Transfer(w.Context(), w.Client, "boss", "b", "an admin"); err != nil {
 			t.Fatal(err)
+		}
+		time.Sleep(14 * time.Second)
+		if len(got) > 0 {
+			t.Error("the next term has begun while the function still runs, before the end of its grace period")
 		}
 		b := <-got
 		time.Sleep(time.Minute)
@@ -299,5 +304,71 @@ func TestObserveEnds(t *testing.T) {
 		ends(ctx, election.New(s, "a/b"), cancel, coord.ErrBadPath)
 		ends(ctx, election.New(s, "boss"), cancel, context.Canceled)
 		ends(w.Context(), election.New(s, "boss"), func() { w.Cluster.ExpireSession(s.ID()) }, coord.ErrSessionExpired)
+	})
+}
+
+// TestTransferWaitsForFunction: the next term begins as soon as the function of the old leader has returned.
+func TestTransferWaitsForFunction(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx, cancel := context.WithCancel(w.Context())
+		defer cancel()
+		var stopped atomic.Bool
+		go election.New(w.Session(), "boss").Run(ctx, func(ctx context.Context, _ *election.Term) error {
+			<-ctx.Done()
+			time.Sleep(3 * time.Second)
+			stopped.Store(true)
+			return nil
+		})
+		time.Sleep(time.Second)
+		go func() {
+			time.Sleep(time.Second)
+			if err := election.Transfer(w.Context(), w.Client, "boss", "b", "an admin"); err != nil {
+				t.Error(err)
+			}
+		}()
+		soon, stop := context.WithTimeout(ctx, 5*time.Second)
+		defer stop()
+		if _, err := election.New(w.Session(), "boss", election.Candidate("b")).Campaign(soon); err != nil || !stopped.Load() {
+			t.Errorf("Campaign returned %v; the old function has returned: %t", err, stopped.Load())
+		}
+	})
+}
+
+// TestFunctionTransfers: Run campaigns again, even if its function returns before the client has noticed the transfer.
+func TestFunctionTransfers(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		go func() {
+			time.Sleep(time.Second)
+			election.New(w.Session(), "boss", election.Candidate("b")).Run(w.Context(), func(context.Context, *election.Term) error { return nil })
+		}()
+		terms := 0
+		err := election.New(w.Session(), "boss").Run(w.Context(), func(ctx context.Context, _ *election.Term) error {
+			terms++
+			if terms > 1 {
+				return nil
+			}
+			time.Sleep(2 * time.Second)
+			return election.Transfer(w.Context(), w.Client, "boss", "b", "the leader")
+		})
+		if err != nil || terms != 2 {
+			t.Errorf("Run returned %v after %d terms, want 2 terms", err, terms)
+		}
+	})
+}
+
+// TestFunctionResigns: Run doesn't take a term that its function has ended for one that was lost.
+func TestFunctionResigns(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		failure, terms := errors.New("failure"), 0
+		err := election.New(w.Session(), "boss").Run(w.Context(), func(ctx context.Context, term *election.Term) error {
+			terms++
+			if terms == 1 {
+				defer term.Resign(ctx)
+			}
+			return failure
+		})
+		if !errors.Is(err, failure) || terms != 1 {
+			t.Errorf("Run returned %v after %d terms", err, terms)
+		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"time"
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/election"
@@ -19,23 +20,36 @@ func Example() {
 	}
 	defer client.Close()
 
-	schedule := func(ctx context.Context, term *election.Term) error {
+	plan := func(ctx context.Context) []byte {
 		leader, err := election.LeaderOf(ctx, client, "scheduler")
 		if err != nil {
-			return err
+			log.Fatal(err)
 		}
 		fmt.Println(leader.Candidate, "leads, at", leader.Value)
-		_, err = client.Create(ctx, "/schedule", []byte("at noon"), coord.Fenced(term.Token()))
-		fmt.Println("written:", err == nil)
+		return []byte("at noon")
+	}
+	pause := func(ctx context.Context) {
+		fmt.Println("written")
 		stop() // a program stops at SIGTERM, say: see signal.NotifyContext
 		<-ctx.Done()
+	}
+
+	schedule := func(ctx context.Context, term *election.Term) error {
+		for ctx.Err() == nil {
+			_, err := client.Create(ctx, "/schedule", plan(ctx), coord.OrSet(), coord.Fenced(term.Token()))
+			if err != nil {
+				return err
+			}
+			pause(ctx)
+		}
 		return nil
 	}
-	err = election.Keep(ctx, client.Keeper(nil), "scheduler", schedule, election.Candidate("host-1"), election.Value("10.0.0.1:8080"))
+	err = election.Keep(ctx, client.Keeper(nil), "scheduler", schedule,
+		election.Candidate("host-1"), election.Value("10.0.0.1:8080"), election.RetryAfter(10*time.Second))
 	fmt.Println(errors.Is(err, context.Canceled))
 	// Output:
 	// host-1 leads, at 10.0.0.1:8080
-	// written: true
+	// written
 	// true
 }
 

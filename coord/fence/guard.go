@@ -54,6 +54,11 @@ func New(name string, store Store, opts ...Option) *Guard {
 // Do returns f's error, or one of these: coord.ErrStaleToken; an *coord.Error with the outcome coord.Refused if the
 // token belongs to another lock; the error of the Store.
 func (g *Guard) Do(ctx context.Context, token coord.Token, f func(ctx context.Context) error) error {
+	return g.do(ctx, token, func(ctx context.Context, _ <-chan struct{}) error { return f(ctx) })
+}
+
+// do is Do. superseded is closed when a higher token arrives, also if ctx has ended before for another reason.
+func (g *Guard) do(ctx context.Context, token coord.Token, f func(ctx context.Context, superseded <-chan struct{}) error) error {
 	if err := g.check(token); err != nil {
 		return err
 	}
@@ -62,12 +67,14 @@ func (g *Guard) Do(ctx context.Context, token coord.Token, f func(ctx context.Co
 	}
 	ctx, cancel := context.WithCancelCause(context.WithValue(ctx, tokenKey{}, token))
 	defer cancel(nil)
-	u := &use{token.Zxid, cancel}
+	superseded := make(chan struct{})
+	supersede := sync.OnceFunc(func() { close(superseded) })
+	u := &use{token.Zxid, func(why error) { cancel(why); supersede() }}
 	if err := g.enter(ctx, u); err != nil {
 		return err
 	}
 	defer g.leave(u)
-	return f(ctx)
+	return f(ctx, superseded)
 }
 
 func (g *Guard) check(token coord.Token) error {

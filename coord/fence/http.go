@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"sync"
+	"time"
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/op"
@@ -25,6 +27,9 @@ func Set(h http.Header, token coord.Token) { h.Set(Header, token.String()) }
 //	bad_request            400  the token is invalid or belongs to another lock, or there are several
 //	stale_token            412  a higher token was used: the sender no longer holds the lock
 //	overloaded             503  the store doesn't answer, or an older use is still in progress: retry later
+//
+// A request that is still in progress a second after a higher token has arrived is cut off: its reads and writes fail, so that a
+// client that has paused can't block its successor. For that, middleware around the Guard must support [http.ResponseController].
 func (g *Guard) Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		values := r.Header.Values(Header)
@@ -35,8 +40,9 @@ func (g *Guard) Handler(next http.Handler) http.Handler {
 		token, err := one(values)
 		if err == nil {
 			served := false
-			err = g.Do(r.Context(), token, func(ctx context.Context) error {
+			err = g.do(r.Context(), token, func(ctx context.Context, superseded <-chan struct{}) error {
 				served = true
+				defer cutOffWhenStale(superseded, w)()
 				next.ServeHTTP(w, r.WithContext(ctx))
 				return nil
 			})
@@ -46,6 +52,35 @@ func (g *Guard) Handler(next http.Handler) http.Handler {
 		}
 		refuse(w, err)
 	})
+}
+
+// staleGrace is the time in which a handler can still answer after its token has become stale.
+const staleGrace = time.Second
+
+// cutOffWhenStale interrupts the I/O of a request whose token has become stale, which the end of its context doesn't do. The
+// handler must call stop before it returns, because the connection then serves other requests.
+func cutOffWhenStale(superseded <-chan struct{}, w http.ResponseWriter) (stop func()) {
+	returned := make(chan struct{})
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		select {
+		case <-returned:
+			return
+		case <-superseded:
+		}
+		select {
+		case <-returned:
+		case <-time.After(staleGrace):
+			// If w supports no deadlines, the next use waits until the client continues or its connection breaks.
+			control := http.NewResponseController(w)
+			_ = control.SetReadDeadline(time.Unix(1, 0))
+			_ = control.SetWriteDeadline(time.Unix(1, 0))
+		}
+	})
+	return func() {
+		close(returned)
+		watcher.Wait()
+	}
 }
 
 func harmless(method string) bool {

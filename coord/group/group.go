@@ -26,6 +26,8 @@ package group
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"iter"
 	"slices"
 	"time"
@@ -34,6 +36,7 @@ import (
 	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/coord/internal/following"
 	"github.com/coord-kv/coord/coord/internal/hold"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/group"
 	"github.com/coord-kv/coord/op"
 )
@@ -89,8 +92,8 @@ type Membership struct {
 
 // Join adds a member with this id, which is one path segment, to a group. The member stays until it leaves or the
 // session ends; the end of ctx doesn't remove it. The error is coord.ErrNodeExists if another session has a member with
-// this id. If this session has it, Join changes the member's data. If Join fails because ctx has ended, it leaves no
-// new member behind.
+// this id. If this session has it, Join replaces it in one transaction, and the earlier Membership ends with ErrNotMember.
+// If Join fails because ctx has ended, it leaves no new member behind, but may have ended the one that it was to replace.
 func Join(ctx context.Context, s *coord.Session, name, id string, opts ...JoinOption) (*Membership, error) {
 	var j joining
 	for _, o := range opts {
@@ -102,13 +105,8 @@ func Join(ctx context.Context, s *coord.Session, name, id string, opts ...JoinOp
 	}
 	at, err := background.Obtain(ctx, s.Conn(), func(ctx context.Context) (group.Member, error) {
 		steady, _ := group.New(background.Steady(s.Conn()), name)
-		return steady.Join(ctx, id, j.data, j.replace)
-	}, func(ctx context.Context, m group.Member) error {
-		if m.Stat.Czxid != m.Stat.Mzxid { // it belongs to an earlier Join
-			return nil
-		}
-		return g.Quit(ctx, m)
-	})
+		return steady.JoinAnew(ctx, id, j.data, j.replace)
+	}, g.Quit)
 	if err != nil {
 		return nil, following.Why(s.Conn(), err)
 	}
@@ -120,18 +118,22 @@ func Join(ctx context.Context, s *coord.Session, name, id string, opts ...JoinOp
 // ctx. While another session has a member with this id, such as that of a run that has crashed, Keep waits, and k reports
 // coord.ErrNodeExists. Keep returns ErrNotMember if another client removes or replaces the member, and otherwise the errors
 // of Join and coord.Keeper.Run.
+//
+// In an outage, k reports a gap, and Keep resumes the session unless the cluster has ended it, so the member doesn't leave.
 func Keep(ctx context.Context, k *coord.Keeper, name, id string, opts ...JoinOption) error {
 	return k.Run(ctx, func(ctx context.Context, s *coord.Session, ready func()) error {
 		m, err := Join(ctx, s, name, id, opts...)
+		if errors.Is(err, coord.ErrNodeExists) {
+			return fmt.Errorf("%w; to take the place of an earlier run at once, use group.Replace", err)
+		}
 		if err != nil {
 			return err
 		}
 		ready()
-		select {
-		case <-ctx.Done(): // the end of the session removes the member
-		case <-m.Context().Done():
-		}
-		return context.Cause(m.Context())
+		joined, cancel := m.hold.Within(ctx)
+		defer cancel()
+		s.Conn().(recipe.Endurer).Endure(joined)
+		return context.Cause(m.Context()) // the end of the session removes the member
 	})
 }
 

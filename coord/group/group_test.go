@@ -166,3 +166,21 @@ func TestMembershipID(t *testing.T) {
 		}
 	})
 }
+
+// TestJoinAgain: a second Join in the same session ends the first Membership, which then can't affect the member.
+func TestJoinAgain(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx, s := w.Context(), w.Session()
+		old := clustertest.Must(group.Join(ctx, s, "workers", "a", group.Data([]byte("1"))))
+		now := clustertest.Must(group.Join(ctx, s, "workers", "a", group.Data([]byte("2"))))
+		if err := old.SetData(ctx, []byte("3")); !errors.Is(err, group.ErrNotMember) {
+			w.Errorf("SetData of the old membership: %v; want ErrNotMember", err)
+		}
+		if err := old.Leave(ctx); !errors.Is(err, group.ErrNotMember) {
+			w.Errorf("Leave of the old membership: %v; want ErrNotMember", err)
+		}
+		if got := shown(clustertest.Must(group.Members(ctx, s, "workers"))); !slices.Equal(got, []string{"a=2"}) || now.Context().Err() != nil {
+			w.Errorf("the group has %v, and the new membership ended with %v", got, context.Cause(now.Context()))
+		}
+	})
+}

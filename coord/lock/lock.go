@@ -1,7 +1,6 @@
 package lock
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -125,7 +124,7 @@ func NewSemaphore(s *coord.Session, name string, n int, opts ...Option) *Mutex {
 // member answers within another half second, the error is coord.ErrOutcomeUnknown and ctx's. The client then leaves the
 // wait queue or releases the lock in the background.
 func (m *Mutex) Lock(ctx context.Context) (*Held, error) {
-	return m.take(ctx, (*lock.Lock).Acquire, false)
+	return m.take(ctx, m.acquiring(ctx, false), false)
 }
 
 // TryLock acquires the lock if it is free. Otherwise the error is a *HeldError. When ctx ends, it returns like Lock.
@@ -148,7 +147,7 @@ func (m *Mutex) take(ctx context.Context, how taking, scoped bool) (*Held, error
 	if err != nil {
 		return nil, explain(err)
 	}
-	return m.held(g)
+	return m.held(g, scoped)
 }
 
 // specFor returns the spec for one call of background.Obtain.
@@ -158,10 +157,14 @@ func (m *Mutex) specFor(ctx context.Context) lock.Spec {
 	return spec
 }
 
-func (m *Mutex) held(g *lock.Grant) (*Held, error) {
+func (m *Mutex) held(g *lock.Grant, scoped bool) (*Held, error) {
 	dir, err := recipe.Dir(recipe.LocksDir, m.spec.Name)
 	t := coord.Token{Dir: dir, Zxid: g.Token, Shared: m.spec.Mode == lock.Read, Slots: m.spec.Slots}
-	return &Held{name: m.spec.Name, token: t, grant: g, hold: hold.Begin(m.s, g.Lost)}, err
+	h := &Held{name: m.spec.Name, token: t, grant: g, hold: hold.Begin(m.s, g.Lost)}
+	if t.Shared {
+		readers.add(m.reader(scoped), h)
+	}
+	return h, err
 }
 
 // Do acquires the lock, calls f, and unlocks. f's context ends with ctx, and as soon as the client can't prove any more
@@ -171,18 +174,15 @@ func (m *Mutex) held(g *lock.Grant) (*Held, error) {
 // Do returns f's error. If the lock was lost before f returned, the error also matches ErrNotHeld or
 // coord.ErrSessionExpired, even if f returned nil, because f may have worked without the lock.
 //
-// Do waits for the Do of another goroutine, also with the same session and owner. A Do with f's context, or one derived
-// from it, would wait for itself, and returns ErrHeld instead. So does a Do while the same session and owner hold the
+// Do waits for the Do of another goroutine, also with the same session and owner. A Do or Lock with f's context, or one
+// derived from it, returns ErrHeld if it would have to wait for f. So does a Do while the same session and owner hold the
 // lock by Lock.
 func (m *Mutex) Do(ctx context.Context, f func(ctx context.Context, token coord.Token) error) (err error) {
-	dir, _ := recipe.Dir(recipe.LocksDir, m.spec.Name) // take reports an invalid name
-	me := holder{m.s, dir, cmp.Or(m.spec.Owner, m.s.ID())}
-	outer, _ := ctx.Value(me).(*Held)
-	h, err := m.take(ctx, (*lock.Lock).Acquire, outer == nil || outer.Context().Err() != nil)
+	h, err := m.take(ctx, m.acquiring(ctx, true), true)
 	if err != nil {
 		return err
 	}
-	within, cancel := h.hold.Within(context.WithValue(ctx, me, h))
+	within, cancel := h.hold.Within(m.enclose(ctx, h))
 	defer cancel()
 	defer func() {
 		switch lost := h.Unlock(ctx); {
@@ -193,12 +193,6 @@ func (m *Mutex) Do(ctx context.Context, f func(ctx context.Context, token coord.
 		}
 	}()
 	return f(within, h.Token())
-}
-
-// holder is the key under which the context of Do has its *Held.
-type holder struct {
-	s          *coord.Session
-	dir, owner string
 }
 
 // Inspect returns the holders, the waiters and the history of the lock. The error is ErrNoLock if there are none.
@@ -232,8 +226,8 @@ func (h *Held) Unlock(ctx context.Context) error {
 
 // LockAll acquires several locks of one session, or none. It acquires them in the order of their directories, so that
 // clients that do the same can't deadlock. The result is in the order of the arguments. The error names the lock that
-// couldn't be acquired. Locks that were already acquired are unlocked, but one with AtLeast stays taken for its minimum
-// time.
+// couldn't be acquired. Locks that were already acquired are unlocked, and their minimum holds end. If one is broken
+// while LockAll waits for another, it begins again.
 func LockAll(ctx context.Context, locks ...*Mutex) ([]*Held, error) {
 	return takeAll(ctx, locks, lock.AcquireAll)
 }
@@ -272,7 +266,7 @@ func takeAll(ctx context.Context, locks []*Mutex, how takingAll) ([]*Held, error
 	}
 	held := make([]*Held, len(grants))
 	for i, g := range grants {
-		held[i], _ = locks[i].held(g)
+		held[i], _ = locks[i].held(g, false)
 	}
 	return held, nil
 }

@@ -33,6 +33,7 @@ import (
 	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/coord/internal/following"
 	"github.com/coord-kv/coord/coord/internal/hold"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/once"
 	"github.com/coord-kv/coord/op"
 )
@@ -72,7 +73,8 @@ type Option func(*options)
 // Owner names the client that runs the job, for the record. The default is the session's ID.
 func Owner(name string) Option { return func(o *options) { o.owner = name } }
 
-// AtMostOnce prevents that the job is started again in the same period if the session of the running client has ended.
+// AtMostOnce prevents that the job is started again in the same period after a run that was cut short: by the end of its session,
+// or in Do by a panic or the end of the function's context.
 func AtMostOnce() Option { return func(o *options) { o.atMostOnce = true } }
 
 // New returns the job with this name, which is one path segment. every is the length of its periods, at least 1 ms and
@@ -100,7 +102,12 @@ func (o *Once) Begin(ctx context.Context) (*Run, error) {
 		return nil, o.err
 	}
 	run, err := background.Obtain(ctx, o.s.Conn(), func(ctx context.Context) (*once.Run, error) {
-		return o.o.Begin(ctx, o.conf.owner, o.every, o.conf.atMostOnce)
+		r, err := o.o.Begin(ctx, o.conf.owner, o.every, o.conf.atMostOnce)
+		if err == nil && ctx.Err() != nil {
+			recipe.CleanupFailed(o.s.Conn(), r.Undo(o.s.Conn().Context()))
+			return nil, ctx.Err()
+		}
+		return r, err
 	}, func(ctx context.Context, r *once.Run) error { return r.Undo(ctx) })
 	if t, ok := errors.AsType[*once.Taken](err); ok {
 		is := ErrDone
@@ -119,7 +126,7 @@ func (o *Once) Begin(ctx context.Context) (*Run, error) {
 func (r *Run) Context() context.Context { return r.held.Context() }
 
 // End finishes the run and stores the status, of up to 512 bytes. The job isn't started again in this period. If ctx
-// ends before the response arrives, the client goes on trying.
+// ends before the response arrives, the client goes on trying. After coord.ErrDenied, the run has ended as unfinished.
 func (r *Run) End(ctx context.Context, status string) error { return r.end(ctx, status, false) }
 
 // Fail is like End, but the next client starts the job again, also in this period.
@@ -127,12 +134,18 @@ func (r *Run) Fail(ctx context.Context, status string) error { return r.end(ctx,
 
 func (r *Run) end(ctx context.Context, status string, failed bool) error {
 	return background.Finish(ctx, r.s.Conn(), func(ctx context.Context) error {
-		return r.held.GiveUp(func() error { return r.r.End(ctx, status, failed) })
+		err := r.held.GiveUp(func() error { return r.r.End(ctx, status, failed) })
+		if errors.Is(err, coord.ErrDenied) { // the run would keep the others out until the session ends
+			recipe.CleanupFailed(r.s.Conn(), r.r.Abandon(ctx))
+			r.held.Close()
+		}
+		return err
 	})
 }
 
 // Do starts a run and calls f. f's context ends with ctx, and when the run is lost. If f returns an error, so does
-// Do, and the next client starts the job again, also in this period. The same holds if f panics, except with AtMostOnce.
+// Do, and the next client starts the job again, also in this period. Except with AtMostOnce, the same holds if f panics,
+// or returns an error after its context has ended.
 // The error is ErrDone or ErrRunning if the job must not be started now.
 func (o *Once) Do(ctx context.Context, f func(context.Context) error) (err error) {
 	run, err := o.Begin(ctx)
@@ -145,7 +158,7 @@ func (o *Once) Do(ctx context.Context, f func(context.Context) error) (err error
 	status, failed := "panic", !o.conf.atMostOnce
 	defer func() { err = errors.Join(err, run.end(ctx, status, failed)) }()
 	if err := f(within); err != nil {
-		status, failed = err.Error(), true
+		status, failed = err.Error(), !o.conf.atMostOnce || within.Err() == nil
 		return err
 	}
 	status, failed = "ok", false

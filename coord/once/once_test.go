@@ -84,3 +84,27 @@ func TestDeath(t *testing.T) {
 		}
 	})
 }
+
+// TestCutShort: with AtMostOnce, a run whose context has ended uses up its period.
+func TestCutShort(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		for name, want := range map[string]error{"retried": nil, "given-up": once.ErrDone} {
+			var opts []once.Option
+			if want != nil {
+				opts = append(opts, once.AtMostOnce())
+			}
+			job := once.New(w.Session(), name, time.Hour, opts...)
+			ctx, cancel := context.WithCancel(w.Context())
+			err := job.Do(ctx, func(ctx context.Context) error {
+				cancel()
+				return ctx.Err()
+			})
+			if !errors.Is(err, context.Canceled) {
+				t.Errorf("%s: the cancelled Do returns %v", name, err)
+			}
+			if err := job.Do(w.Context(), func(context.Context) error { return nil }); !errors.Is(err, want) {
+				t.Errorf("%s: the next Do returns %v; want %v", name, err, want)
+			}
+		}
+	})
+}

@@ -138,7 +138,7 @@ func (w *worker) process(x *Item, slot *queue.Slot) error {
 	err := x.finish(w.jobs, failure, stopping)
 	switch {
 	case err != nil:
-		log.Warn("couldn't end the receipt of an item, which may be processed again", "error", err)
+		log.Warn("couldn't acknowledge or return an item, which may be processed again", "error", err)
 	case failure != nil && !stopping:
 		log.Warn("a job has failed", "error", failure)
 	}

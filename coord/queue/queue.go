@@ -147,7 +147,7 @@ func (q *Queue) Push(ctx context.Context, data []byte, opts ...PushOption) (id s
 // Item is an item that this session has received. It belongs to the session until it is acknowledged or returned, or
 // the session ends.
 type Item struct {
-	ID       string
+	ID       string // comes again after the queue was deleted; to recognise repeated work, put a key into Data
 	Data     []byte
 	Priority int
 	Pushed   time.Time  // by the cluster clock
@@ -221,9 +221,13 @@ func (x *Item) settled() bool { return context.Cause(x.Context()) == context.Can
 func (x *Item) finish(ctx context.Context, failure error, stopping bool) error {
 	switch {
 	case failure == nil:
-		return x.Ack(ctx)
+		err := x.Ack(ctx)
+		if errors.Is(err, coord.ErrDenied) { // nobody else would return the item
+			err = errors.Join(err, x.Return(ctx))
+		}
+		return err
 	case stopping:
-		return x.settle(ctx, func(q *queue.Queue, ctx context.Context, _ string, _ op.Zxid) error { return q.Undo(ctx, x.receipt) })
+		return x.giveBack(ctx, func(q *queue.Queue, ctx context.Context, _ string, _ op.Zxid) error { return q.Undo(ctx, x.receipt) })
 	}
 	return x.Fail(ctx, failure.Error())
 }
@@ -240,17 +244,27 @@ func (x *Item) Ack(ctx context.Context) error { return x.settle(ctx, (*queue.Que
 
 // Return returns the item to its old position in the queue, at once. If the item has reached Limits.Attempts, it
 // becomes a failed item.
-func (x *Item) Return(ctx context.Context) error { return x.settle(ctx, (*queue.Queue).Return) }
+func (x *Item) Return(ctx context.Context) error { return x.giveBack(ctx, (*queue.Queue).Return) }
 
 // Fail is like Return, but the item is delayed; see Limits.RetryDelay. The first 256 bytes of the reason are shown with the
 // delayed or failed item, to all who may read the queue.
 func (x *Item) Fail(ctx context.Context, reason string) error {
-	return x.settle(ctx, func(q *queue.Queue, ctx context.Context, id string, claim op.Zxid) error {
+	return x.giveBack(ctx, func(q *queue.Queue, ctx context.Context, id string, claim op.Zxid) error {
 		return q.Fail(ctx, id, claim, reason)
 	})
 }
 
 type settling = func(*queue.Queue, context.Context, string, op.Zxid) error
+
+// giveBack also works for a consumer that has lost its rights.
+func (x *Item) giveBack(ctx context.Context, how settling) error {
+	return x.settle(ctx, func(q *queue.Queue, ctx context.Context, id string, claim op.Zxid) error {
+		if err := how(q, ctx, id, claim); !errors.Is(err, coord.ErrDenied) {
+			return err
+		}
+		return q.Abandon(ctx, id, claim)
+	})
+}
 
 func (x *Item) settle(ctx context.Context, how settling) error {
 	if x.q.via.Conn().Context().Err() != nil && !x.settled() {

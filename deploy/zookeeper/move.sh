@@ -12,7 +12,7 @@
 #
 # Lists are words in a string, because bash before 4.4 takes an empty array for unset. macOS has 3.2.
 [ -n "${BASH_VERSION:-}" ] || { echo "move.sh needs bash" >&2; exit 2; }
-set -euo pipefail
+set -euo pipefail +o posix
 if [ ! -r "$(dirname "$0")/site.sh" ]; then
   echo "move.sh has failed: nothing has changed; put site.sh into the directory of move.sh" >&2
   exit 1
@@ -25,6 +25,12 @@ fi
 . "$(dirname "$0")/site.sh"
 for setting in SERVERS ZOO_CFG ZOO_UNIT ZOO_USER COORD_FILE COORD_DIR CLIENT_PORT WORK START_TIME STOP_TIME; do
   [ -n "${!setting:-}" ] || { echo "move.sh has failed: nothing has changed; set $setting in site.sh" >&2; exit 1; }
+done
+for setting in START_TIME STOP_TIME; do
+  if [[ ! ${!setting} =~ ^([0-9.]+(h|m|s|ms))+$ ]]; then
+    echo "move.sh has failed: nothing has changed; $setting in site.sh is ${!setting}, but needs a unit, as in 90s or 2m" >&2
+    exit 1
+  fi
 done
 
 usage() {
@@ -52,6 +58,30 @@ done
 settings="--command $1 --zoo-cfg $ZOO_CFG --zoo-unit $ZOO_UNIT --zoo-user $ZOO_USER --coord-file $COORD_FILE --coord-dir $COORD_DIR"
 settings+=" --work $WORK --client-port $CLIENT_PORT --start-time $START_TIME --stop-time $STOP_TIME --endpoints unix:${COORD_DIR%/}/admin.sock"
 
+# seconds DURATION rounds a duration such as 1m30s down.
+seconds() {
+  awk -v text="$1" 'BEGIN {
+    unit["h"] = 3600; unit["m"] = 60; unit["s"] = 1
+    while (match(text, /[a-z]+/)) {
+      sum += substr(text, 1, RSTART - 1) * unit[substr(text, RSTART, RLENGTH)]
+      text = substr(text, RSTART + RLENGTH)
+    }
+    print int(sum)
+  }'
+}
+
+start_seconds=$(seconds "$START_TIME") stop_seconds=$(seconds "$STOP_TIME")
+step_seconds=$((start_seconds > 20 ? start_seconds : 20)) # a short START_TIME mustn't give up servers that are only busy
+
+# limit ARGUMENTS prints how many seconds a server has for a part of a round. That doesn't include what the step waits by itself.
+limit() {
+  case $1 in
+  "report await-"*) echo $((step_seconds + start_seconds)) ;;
+  "report open:"*) echo $((step_seconds + stop_seconds)) ;;
+  *) echo $step_seconds ;;
+  esac
+}
+
 up=${SERVERS[*]} # a server that is lost isn't asked again, because the wait would lengthen the pause
 jobs='' round=0 signals=0 heeded=0 ending="has failed" last=''
 tmp=$(mktemp -d)
@@ -73,15 +103,22 @@ trap finish EXIT
 trap interrupt INT TERM
 trap 'exec >/dev/null 2>&1; interrupt' HUP PIPE # the terminal is gone
 
-# start SERVER ARGUMENTS INPUT runs a part of a round on a server, in the background.
+# start SERVER ARGUMENTS INPUT runs a part of a round on a server, in the background. At its limit, the job ends, but not the step.
 start() {
   [[ " $up " = *" $1 "* && $signals = "$heeded" ]] || return 0
-  on "$1" "coord zookeeper step $2 $settings --server $1 --$flags" <"$3" >"$tmp/$round.$1.out" 2>"$tmp/$round.$1.err" &
+  local files=$tmp/$round.$1 command="coord zookeeper step $2 $settings --server $1 --$flags"
+  (
+    set +e
+    seconds=$(limit "$2")
+    read -r -t "$seconds" code < <(on "$1" "$command" <"$3" >"$files.out" 2>"$files.err"; echo $?) && exit "$code"
+    echo "$seconds s" >"$files.limit"
+    exit 1
+  ) </dev/null >/dev/null 2>&1 &
   jobs+=" $!:$1"
 }
 
-# collect OUTPUT [LOSE] waits for the jobs, and saves the output of those that succeed. A server is lost if ssh fails, or with LOSE if
-# its job does. A signal leaves the jobs behind, because Ctrl-C ends ssh, but not the step.
+# collect OUTPUT [LOSE] waits for the jobs, and saves the output of those that succeed. A server is lost if ssh fails, if it is late,
+# or with LOSE if its job fails. A signal leaves the jobs behind, because Ctrl-C ends ssh, but not the step.
 collect() {
   local job server code line
   : >"$1"
@@ -92,6 +129,10 @@ collect() {
     if [ $code = 0 ]; then cat "$tmp/$round.$server.out" >>"$1" || true; continue; fi
     if [ $code = 255 ]; then
       echo "move.sh: $server can't be reached: $(tail -n 1 "$tmp/$round.$server.err")" >&2 || true
+    elif [ -e "$tmp/$round.$server.limit" ]; then
+      code=255
+      echo "move.sh: $server hasn't finished its step within $(cat "$tmp/$round.$server.limit"), so its state is unknown;" \
+        "look for its process coord zookeeper step, and raise START_TIME if that is only slow" >&2 || true
     else
       while IFS= read -r line; do echo "$server: $line" >&2 || true; done <"$tmp/$round.$server.err"
     fi

@@ -111,22 +111,18 @@ class Lease {
     return this.ended ? 0 : left;
   }
 
-  keepAlive() {
-    return send("PUT", `/v1/leases/${this.id}/keepalive`, this.headers);
-  }
-
-  /** @param {Action} confirm */
-  async renew(confirm) {
+  /** @param {string} method */
+  async renew(method) {
     const sent = performance.now();
-    await confirm(this);
+    await send(method, this.grant.renew, this.headers); // a plain keep-alive wouldn't notice that the grant has ended
     this.deadline = sent + 0.8 * this.ttl; // the rest is the time to stop
   }
 
-  /** @param {Action} confirm */
-  async keepRenewing(confirm) {
+  /** @param {string} method */
+  async keepRenewing(method) {
     for (await sleep(1000); !this.ended; await sleep(1000)) {
       try {
-        await this.renew(confirm);
+        await this.renew(method);
       } catch (error) {
         if (asProblem(error).temporary || this.ended) continue;
         console.log(asProblem(error).message);
@@ -146,10 +142,10 @@ class Lease {
 }
 
 /**
- * Waits until acquire gets something, and renews it with confirm while use runs.
- * @param {(lease: Lease) => Promise<Json>} acquire @param {Action} confirm @param {Action} use
+ * Waits until acquire gets something, and renews it with that HTTP method while use runs.
+ * @param {(lease: Lease) => Promise<Json>} acquire @param {string} method @param {Action} use
  */
-async function hold(acquire, confirm, use) {
+async function hold(acquire, method, use) {
   for (;;) {
     let lease;
     let held = false;
@@ -157,9 +153,9 @@ async function hold(acquire, confirm, use) {
       lease = new Lease(await retry("POST", "/v1/leases", {}, JSON.stringify({ ttl: TTL })));
       lease.grant = await acquire(lease);
       if (Object.keys(lease.grant).length === 0) continue; // the queue is empty
-      await lease.renew(confirm); // the grant may be old, so it sets no deadline
+      await lease.renew(method); // the grant may be old, so it sets no deadline
       held = true;
-      void lease.keepRenewing(confirm);
+      void lease.keepRenewing(method);
       return await use(lease);
     } catch (error) {
       const { temporary, status, message } = asProblem(error);
@@ -177,7 +173,7 @@ function lock(name, use) {
   const path = `/v1/locks/${segment(name)}`;
   return hold(
     (lease) => send("POST", `${path}?wait=${LOCK_WAIT}ms`, lease.headers, undefined, LOCK_WAIT),
-    (lease) => send("POST", `${path}/renew`, lease.headers), // a keep-alive wouldn't notice a broken lock
+    "POST",
     use, // closing the lease releases the lock
   );
 }
@@ -188,18 +184,8 @@ function lock(name, use) {
  */
 async function register(service, instance, address, port) {
   const path = `/v1/services/${segment(service)}/instances/${segment(instance)}`;
-  /** @type {Action} */
-  const confirm = async (lease) => {
-    await lease.keepAlive();
-    try {
-      if ((await send("GET", path, {})).session === lease.id) return;
-    } catch (error) {
-      if (asProblem(error).status !== 404) throw error;
-    }
-    throw new Problem(409, `${instance} was removed or replaced`);
-  };
   for (;;) {
-    await hold((lease) => send("PUT", path, lease.headers, JSON.stringify({ address, port })), confirm, async (lease) => {
+    await hold((lease) => send("PUT", path, lease.headers, JSON.stringify({ address, port })), "PUT", async (lease) => {
       console.log(`registered ${instance}`);
       while (lease.left()) await sleep(100);
       console.log(`lost ${instance}`);
@@ -215,15 +201,8 @@ async function work(queue, job) {
   const path = `/v1/queues/${segment(queue)}`;
   /** @param {Lease} lease */
   const receive = (lease) => send("POST", `${path}/receive?wait=${ITEM_WAIT}ms`, lease.headers, undefined, ITEM_WAIT);
-  /** @type {Action} */
-  const confirm = async (lease) => {
-    await lease.keepAlive();
-    const { ephemerals } = await send("GET", `/v1/leases/${lease.id}`, {});
-    if (ephemerals === 0) throw new Problem(409, `${lease.grant.id} was taken away`); // the lease has nothing but the item
-    await send("HEAD", `/v1/nodes/queues/${segment(queue)}/items/${lease.grant.id}`, {}); // 404 if somebody has deleted the item
-  };
   for (;;) {
-    await hold(receive, confirm, async (lease) => {
+    await hold(receive, "PUT", async (lease) => {
       const item = lease.grant;
       let [method, url] = ["DELETE", item.ack];
       try {

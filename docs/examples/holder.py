@@ -109,18 +109,15 @@ class Lease:
             self.ended.set()
         return 0 if self.ended.is_set() else left
 
-    def keep_alive(self) -> None:
-        send("PUT", f"/v1/leases/{self.id}/keepalive", self.headers)
-
-    def renew(self, confirm: Callable[["Lease"], object]) -> None:
+    def renew(self, method: str) -> None:
         sent = time.monotonic()
-        confirm(self)
+        send(method, self.grant["renew"], self.headers)  # a plain keep-alive wouldn't notice that the grant has ended
         self.deadline = sent + 0.8 * self.ttl  # the rest is the time to stop
 
-    def keep_renewing(self, confirm: Callable[["Lease"], object]) -> None:
+    def keep_renewing(self, method: str) -> None:
         while not self.ended.wait(1):
             try:
-                self.renew(confirm)
+                self.renew(method)
             except Problem as problem:
                 if not problem.temporary and not self.ended.is_set():
                     log(str(problem))
@@ -136,8 +133,8 @@ class Lease:
 
 
 @contextmanager
-def hold(acquire: Callable[[Lease], Json], confirm: Callable[[Lease], object]) -> Iterator[Lease]:
-    """Waits until acquire gets something, and renews it with confirm until the block ends."""
+def hold(acquire: Callable[[Lease], Json], method: str) -> Iterator[Lease]:
+    """Waits until acquire gets something, and renews it with that HTTP method until the block ends."""
     while True:
         lease = None
         try:
@@ -146,14 +143,14 @@ def hold(acquire: Callable[[Lease], Json], confirm: Callable[[Lease], object]) -
                 lease.grant = acquire(lease)
                 if not lease.grant:  # the queue is empty
                     continue
-                lease.renew(confirm)  # the grant may be old, so it sets no deadline
+                lease.renew(method)  # the grant may be old, so it sets no deadline
             except Problem as problem:
                 if not problem.temporary and problem.status not in (409, 410):  # 409: taken; 410: the lease has ended
                     raise
                 if not problem.temporary and "lock_held" not in str(problem):
                     log(str(problem))
             else:
-                threading.Thread(target=lease.keep_renewing, args=[confirm], daemon=True).start()
+                threading.Thread(target=lease.keep_renewing, args=[method], daemon=True).start()
                 yield lease
                 return
         finally:
@@ -166,10 +163,7 @@ def hold(acquire: Callable[[Lease], Json], confirm: Callable[[Lease], object]) -
 def lock(name: str) -> Iterator[Lease]:
     """Waits for a lock, and holds it until the block ends or left() is 0."""
     path = f"/v1/locks/{segment(name)}"
-    with hold(
-        lambda lease: send("POST", f"{path}?wait={LOCK_WAIT}s", lease.headers, wait=LOCK_WAIT),
-        lambda lease: send("POST", f"{path}/renew", lease.headers),  # a keep-alive wouldn't notice a broken lock
-    ) as lease:
+    with hold(lambda lease: send("POST", f"{path}?wait={LOCK_WAIT}s", lease.headers, wait=LOCK_WAIT), "POST") as lease:
         yield lease  # closing the lease releases the lock
 
 
@@ -178,18 +172,8 @@ def register(service: str, instance: str, address: str, port: int) -> None:
     path = f"/v1/services/{segment(service)}/instances/{segment(instance)}"
     body = json.dumps({"address": address, "port": port})
 
-    def confirm(lease: Lease) -> None:
-        lease.keep_alive()
-        try:
-            if send("GET", path, {})["session"] == lease.id:
-                return
-        except Problem as problem:
-            if problem.status != 404:
-                raise
-        raise Problem(409, f"{instance} was removed or replaced")
-
     while True:
-        with hold(lambda lease: send("PUT", path, lease.headers, body), confirm) as lease:
+        with hold(lambda lease: send("PUT", path, lease.headers, body), "PUT") as lease:
             log(f"registered {instance}")
             while lease.left():
                 time.sleep(0.1)
@@ -203,14 +187,8 @@ def work(queue: str, job: Callable[[Lease], None]) -> None:
     def receive(lease: Lease) -> Json:
         return send("POST", f"{path}/receive?wait={ITEM_WAIT}s", lease.headers, wait=ITEM_WAIT)
 
-    def confirm(lease: Lease) -> None:
-        lease.keep_alive()
-        if send("GET", f"/v1/leases/{lease.id}", {})["ephemerals"] == 0:  # the lease has nothing but the item
-            raise Problem(409, f"{lease.grant['id']} was taken away")
-        send("HEAD", f"/v1/nodes/queues/{segment(queue)}/items/{lease.grant['id']}", {})  # 404 if somebody has deleted the item
-
     while True:
-        with hold(receive, confirm) as lease:
+        with hold(receive, "PUT") as lease:
             item = lease.grant
             method, url = "DELETE", item["ack"]
             try:

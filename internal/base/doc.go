@@ -2,7 +2,7 @@
 //
 //	atomicfile replaces a file, so that a crash leaves the old content or the new
 //	certs      reads, reloads and creates TLS certificates
-//	deadline   limits how long a request waits
+//	datafile   parses the YAML, JSON and .env files that users write
 //	iolock     a lock that may be held during I/O
 //	kerberos   checks a Kerberos login, with only a keytab
 //	memnet     a listener for connections within the process

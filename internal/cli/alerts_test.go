@@ -251,14 +251,19 @@ func readDocs(t *testing.T, name string) string {
 // TestAlerts: no alert is pending on a healthy cluster, and each fires after its fault and ends after the repair. promtool
 // evaluates the unchanged rules on the scrapes of the members. The commands of the runbook print what the page shows.
 func TestAlerts(t *testing.T) {
+	testenv.Long(t)
 	testenv.NeedProcesses(t)
 	rules, runbooks := readDocs(t, "prometheus/alerts.yml"), readDocs(t, "runbooks.md")
+	unlisted, err := os.ReadFile("testdata/drills.md")
+	if err != nil {
+		t.Fatal(err)
+	}
 	var tested []string
 	for _, c := range alertDrills {
 		alerts := strings.Fields(c.alerts)
 		tested = append(tested, alerts...)
 		t.Run(c.alerts, func(t *testing.T) {
-			d := &scrapedDrill{alerts: alerts, rules: rules, runbooks: runbooks, series: map[string]map[int]float64{}}
+			d := &scrapedDrill{alerts: alerts, rules: rules, runbooks: []string{runbooks, string(unlisted)}, series: map[string]map[int]float64{}}
 			runDrill(t, c.members, c.configure, func(cluster *drill) {
 				d.drill, d.began = cluster, time.Now()
 				d.pass(2, func() { d.send("PUT", "/v1/nodes/healthy", "") })
@@ -278,12 +283,13 @@ func TestAlerts(t *testing.T) {
 // scrapedDrill is a drill whose members are scraped every minute.
 type scrapedDrill struct {
 	*drill
-	alerts          []string
-	rules, runbooks string
-	began           time.Time
-	minute          int                        // of the last scrape
-	series          map[string]map[int]float64 // values by minute
-	expectations    []map[string]any
+	alerts       []string
+	rules        string
+	runbooks     []string // the page, and the commands that it leaves out
+	began        time.Time
+	minute       int                        // of the last scrape
+	series       map[string]map[int]float64 // values by minute
+	expectations []map[string]any
 }
 
 // pass lets minutes pass. It calls each, which may be nil, at the start of each minute.
@@ -333,9 +339,12 @@ func (d *scrapedDrill) expectEmpty(query string) {
 func (d *scrapedDrill) fires() {
 	for _, alert := range d.alerts {
 		d.expectEmpty(`absent(ALERTS{alertstate="firing",alertname="Coord` + alert + `"})`)
-		_, section, _ := strings.Cut(d.runbooks, "\n## Coord"+alert+"\n")
-		section, _, _ = strings.Cut(section, "\n## ")
-		commands := strings.Split(section, "\n$ ")[1:]
+		var commands []string
+		for _, page := range d.runbooks {
+			_, section, _ := strings.Cut(page, "\n## Coord"+alert+"\n")
+			section, _, _ = strings.Cut(section, "\n## ")
+			commands = append(commands, strings.Split(section, "\n$ ")[1:]...)
+		}
 		if len(commands) == 0 {
 			d.Errorf("the runbook of Coord%s has no command", alert)
 		}

@@ -42,16 +42,11 @@ const slowest = 2 * time.Minute
 
 // TestMain hides the user's settings, and sets a timeout that suits a slow machine.
 func TestMain(m *testing.M) {
-	for _, v := range os.Environ() {
-		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "COORD_") {
-			os.Unsetenv(name)
-		}
-	}
 	dir, err := os.MkdirTemp("", "coord-cli")
 	if err != nil {
 		panic(err)
 	}
-	os.Setenv("XDG_CONFIG_HOME", dir)
+	testenv.HideSettings(dir)
 	os.Setenv("COORD_TIMEOUT", slowest.String())
 	code := m.Run()
 	os.RemoveAll(dir)
@@ -319,6 +314,20 @@ func TestHistoryGone(t *testing.T) {
 	}
 	if r := execute(t.Context(), "", "watch", "/x", "--nope", "--exec", "true"); r.code != command.ExitUsage {
 		t.Errorf("a wrong flag: %+v", r)
+	}
+}
+
+// TestLargeLatch: a latch can have more counts than one request may delete.
+func TestLargeLatch(t *testing.T) {
+	t.Setenv("COORD_ENDPOINTS", startMember(t))
+	lines := []string{"limits changed_nodes=10 txn_ops=10 ephemerals=10", "latches set loaded 15"}
+	for range 15 {
+		lines = append(lines, "latches count loaded")
+	}
+	for _, line := range append(lines, "latches rm loaded", "latches set loaded 2") {
+		if r := execute(t.Context(), "", strings.Fields(line)...); r.code != 0 {
+			t.Fatalf("%s: %+v", line, r)
+		}
 	}
 }
 

@@ -109,3 +109,22 @@ func TestConfigRunKeepsWhatIsGood(t *testing.T) {
 		t.Errorf("the file has %q; %s", out, r.err)
 	}
 }
+
+// TestConfigRunLongValue: a value that no variable can hold is passed only in files. Without files, its version isn't used.
+func TestConfigRunLongValue(t *testing.T) {
+	testenv.NeedProcesses(t)
+	t.Setenv("COORD_ENDPOINTS", startMember(t))
+	t.Chdir(t.TempDir())
+	run := func(line string) result { return execute(t.Context(), "", strings.Fields(line)...) }
+	const longest = 128<<10 - len("CA=") - 1
+	run("config set shop ca=" + strings.Repeat("x", longest))
+	if r := run("config run shop --fallback saved -- true"); r.code != 0 || r.err != "" {
+		t.Errorf("with the longest value: exit code %d, %s", r.code, r.err)
+	}
+	run("config set shop ca=" + strings.Repeat("x", longest+1))
+	for flags, want := range map[string]string{"--fallback saved": "starting from saved with version 1", "--env-file env": "CA of shop: only in files"} {
+		if r := run("config run shop " + flags + " -- true"); r.code != 0 || !strings.Contains(r.err, want) {
+			t.Errorf("%s: exit code %d, %s; want 0 and %q", flags, r.code, r.err, want)
+		}
+	}
+}

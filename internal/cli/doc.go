@@ -12,6 +12,7 @@
 //
 //	command     what all commands share: flags, contexts, the client, output, progress, exit codes, running a program
 //	child       runs the program of "coord lock NAME -- CMD" and similar commands under a supervisor
+//	valuefile   reads the file of "coord config set -f" in each of its formats
 //	doctor      derives the findings of "coord doctor" from the health and the vitals of the members
 //
 // This group may import all other groups, and the Go client. Only cmd/coord imports it.

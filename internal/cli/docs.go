@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -74,10 +76,11 @@ func writeManPages(dir string, root *cobra.Command) error {
 
 // writeMarkdown writes all commands as one page.
 func writeMarkdown(w io.Writer, root *cobra.Command) error {
-	m := &markdown{}
+	m := &markdown{described: map[string]*cobra.Command{}}
 	m.printf("# Commands (CLI)\n\n<!-- written by: go test ./internal/cli -run TestMarkdown -update -->\n\n")
-	m.printf("`coord` is both the server and its command-line interface (CLI). This page has the text of each `--help`. ")
-	m.printf("What a\ncommand prints is data on standard output; everything else goes to standard error. On a terminal, a\n")
+	m.printf("`coord` is both the server and its command-line interface (CLI). This page has the text of each `--help`, ")
+	m.printf("but says\nonce what commands have in common, and leaves introductions and most examples to the guides. ")
+	m.printf("What a command prints is data on standard output;\neverything else goes to standard error. On a terminal, a\n")
 	m.printf("command that takes more than a second shows its progress there, unless `--quiet` is given.\n\n")
 	m.printf("A plural noun manages things with `ls`, `show` and `rm`; `lock`, `elect`, `once` and `barrier` run a program. ")
 	m.printf("`list` works for\n`ls`, and `remove` and `delete` for `rm`. A noun's singular works too, except for `locks` and `barriers`.\n\n")
@@ -90,6 +93,8 @@ func writeMarkdown(w io.Writer, root *cobra.Command) error {
 		m.printf("| %s | %s |\n", g.title, strings.Join(links, ", "))
 	}
 	m.globalFlags(root)
+	m.commonFlags(root)
+	m.programs(root)
 	visit(root, func(c *cobra.Command) {
 		if c != root {
 			m.command(c)
@@ -114,7 +119,12 @@ func fromCobra(c *cobra.Command) bool { return c.Name() == "help" || c.Name() ==
 func anchor(c *cobra.Command) string { return strings.ReplaceAll(c.CommandPath(), " ", "-") }
 
 // markdown builds a page.
-type markdown struct{ strings.Builder }
+type markdown struct {
+	strings.Builder
+	common    map[string]string         // by a flag's name, its list item under "Common flags"
+	program   string                    // the help text under "Running a program"
+	described map[string]*cobra.Command // by a flag's list item or a help text, the first command that has it
+}
 
 func (m *markdown) printf(format string, args ...any) { fmt.Fprintf(m, format, args...) }
 
@@ -129,32 +139,157 @@ func (m *markdown) globalFlags(root *cobra.Command) {
 	})
 }
 
-func (m *markdown) command(c *cobra.Command) {
-	text := c.Long
-	if text == "" {
-		text = c.Short + "."
+// commonFlags writes the flags that three or more commands share. Of several flags with one name, it takes only the most frequent
+// one, so that a link to the name is unambiguous.
+func (m *markdown) commonFlags(root *cobra.Command) {
+	m.common = map[string]string{}
+	count := map[string]int{}
+	visit(root, func(c *cobra.Command) {
+		own, _ := splitFlags(c)
+		for _, set := range own {
+			set.VisitAll(func(f *pflag.Flag) {
+				item := flagItem(f)
+				count[item]++
+				if count[item] >= 3 && count[item] > count[m.common[f.Name]] {
+					m.common[f.Name] = item
+				}
+			})
+		}
+	})
+	m.printf("\n## Common flags\n\nA command that takes one of these flags with this meaning links here.\n\n")
+	for _, name := range slices.Sorted(maps.Keys(m.common)) {
+		m.printf("%s", m.common[name])
 	}
-	m.printf("\n## %s\n\n```\n%s\n```\n\n%s\n", c.CommandPath(), strings.TrimSpace(c.UseLine()), fenced(text))
-	if c.Example != "" {
-		m.printf("\n```sh no-run: it stands alone\n%s\n```\n", unindent(c.Example))
+}
+
+var (
+	// programHelp matches the paragraphs that the commands that run a program share. The group is what the command can lose.
+	programHelp = regexp.MustCompile(`(?s)The program runs without a shell, in its own.*?If the (\w+) is lost.*?this one runs\), and:`)
+	// programExits matches the exit codes that these commands share.
+	programExits = regexp.MustCompile(`Exit codes: that of the program; 128 plus [^;]+; 126 or 127 [^;]+;`)
+	// usualExits matches the exit codes of a command that has no others than those.
+	usualExits = regexp.MustCompile(programExits.String() + ` 124 [^;]+; 123 [^;]+;\s125 if coord itself failed\.`)
+	// exampleCommand matches one command of an example, with the lines that continue it.
+	exampleCommand = regexp.MustCompile(`(?m)^\S.*(\n .*)*`)
+	// asSession turns the help of coord leases into that of coord sessions.
+	asSession = strings.NewReplacer("lease", "session", "Grant", "Open", "revoke", "close")
+)
+
+// guides has the commands whose help summarizes a page of the manual, with that page. If the command runs a program, the summary
+// ends where the help on running it begins.
+var guides = map[string]string{
+	"lock": "locks", "elect": "elections", "once": "cron", "barrier": "barriers",
+	"locks": "locks", "elections": "elections", "queues": "queues", "barriers": "barriers", "latches": "barriers", "groups": "barriers",
+	"services": "discovery", "config": "app-config", "sessions": "sessions", "leases": "sessions",
+	"accounts": "security", "rules": "access",
+}
+
+// programs writes the shared paragraphs, as the help of coord lock has them.
+func (m *markdown) programs(root *cobra.Command) {
+	visit(root, func(c *cobra.Command) {
+		if c.CommandPath() == "coord lock" {
+			m.program = programHelp.FindString(c.Long)
+		}
+	})
+	m.printf("\n## Running a program\n\n")
+	m.printf("This applies to the commands that link here. In place of a lock, they may hold a leadership, an item or the like.\n\n")
+	m.printf("%s and the variables that the command lists.\n", strings.TrimSuffix(m.program, " and:"))
+	m.printf("\nThe command ends with the exit code of the program, or with [123 and above](errors.md#exit-codes).\n")
+}
+
+// description returns the help text of a command, with links in place of what the manual has elsewhere.
+func (m *markdown) description(c *cobra.Command) string {
+	if c.Long == newExitCodes().Long {
+		return "See [Exit codes](errors.md#exit-codes)."
+	}
+	text := cmp.Or(c.Long, c.Short+".")
+	if page := guides[c.Name()]; page != "" && c.Parent() == c.Root() {
+		rest := ""
+		if at := programHelp.FindStringIndex(text); at != nil {
+			rest = text[at[0]:]
+		}
+		text = c.Short + ". See [the guide](" + page + ".md).\n\n" + rest
+	}
+	if found := programHelp.FindStringSubmatch(text); found != nil {
+		if found[0] == strings.Replace(m.program, "If the lock", "If the "+found[1], 1) {
+			text = strings.Replace(text, found[0], "See [Running a program](#running-a-program). The environment also has:", 1)
+			text = strings.Replace(usualExits.ReplaceAllString(text, ""), "\n\n\n\n", "\n\n", 1)
+		}
+	}
+	const exits = "[Exit codes](errors.md#exit-codes): that of the program, or 126 and above if it can't run or a signal ends it;"
+	return fenced(programExits.ReplaceAllString(strings.TrimSpace(text), exits))
+}
+
+func (m *markdown) command(c *cobra.Command) {
+	m.printf("\n## %s\n", c.CommandPath())
+	if usage := strings.TrimSuffix(strings.TrimSpace(c.UseLine()), " [flags]"); usage != c.CommandPath() {
+		m.printf("\n`%s`\n", usage)
+	}
+	text := m.description(c)
+	if first := m.described[asSession.Replace(text)]; first != nil && c.Parent().Name() == "leases" {
+		m.printf("\nLike %s, for leases.\n", link(first))
+		return
+	}
+	m.described[text] = c
+	m.printf("\n%s\n", text)
+	if script := scripted(c.Example); script != "" {
+		m.printf("\n```sh no-run: example\n%s\n```\n", script)
 	}
 	own, _ := splitFlags(c)
 	for _, set := range own {
-		if set.Name() != ungrouped {
-			m.printf("\n### %s\n", set.Name())
-		}
-		m.printf("\n| flag | meaning |\n|---|---|\n")
-		set.VisitAll(func(f *pflag.Flag) { m.printf("| %s | %s |\n", flagName(f), flagUsage(f)) })
+		m.flags(c, set)
 	}
-	if c.HasSubCommands() {
-		m.printf("\n")
-	}
+	var links []string
 	for _, g := range groups(c) {
 		for _, sub := range g.commands {
-			m.printf("- [%s](#%s): %s\n", sub.CommandPath(), anchor(sub), sub.Short)
+			links = append(links, fmt.Sprintf("[%s](#%s)", sub.Name(), anchor(sub)))
 		}
 	}
+	if len(links) > 0 {
+		m.printf("\nCommands: %s\n", strings.Join(links, ", "))
+	}
 }
+
+// scripted returns the commands of an example that use a shell's operators, after its first command, which is the usual one. Other
+// commands only combine the usage line with the flags, so an example without operators is left out.
+func scripted(example string) string {
+	const operators = "|<>$&"
+	if !strings.ContainsAny(example, operators) {
+		return ""
+	}
+	commands := exampleCommand.FindAllString(unindent(example), -1)
+	rest := slices.DeleteFunc(commands[1:], func(c string) bool { return !strings.ContainsAny(c, operators) })
+	return strings.Join(append(commands[:1], rest...), "\n")
+}
+
+func link(c *cobra.Command) string { return "[" + c.CommandPath() + "](#" + anchor(c) + ")" }
+
+// flags writes a list of the flags of c, with links in place of longer texts that the page has already. A group with a title is always
+// complete, because other pages link to it for its options.
+func (m *markdown) flags(c *cobra.Command, set *pflag.FlagSet) {
+	if set.Name() != ungrouped {
+		m.printf("\n### %s\n", set.Name())
+	}
+	m.printf("\n")
+	var links []string
+	set.VisitAll(func(f *pflag.Flag) {
+		item := flagItem(f)
+		switch first := m.described[item]; {
+		case set.Name() == ungrouped && m.common[f.Name] == item:
+			links = append(links, "[`--"+f.Name+"`](#common-flags)")
+		case set.Name() == ungrouped && first != nil && len(strings.Fields(f.Usage)) > 5:
+			links = append(links, "[`--"+f.Name+"`](#"+anchor(first)+")")
+		default:
+			m.printf("%s", item)
+			m.described[item] = cmp.Or(first, c)
+		}
+	})
+	if len(links) > 0 {
+		m.printf("- %s\n", strings.Join(links, ", "))
+	}
+}
+
+func flagItem(f *pflag.Flag) string { return "- " + flagName(f) + ": " + flagUsage(f) + "\n" }
 
 func flagName(f *pflag.Flag) string {
 	name := "`--" + f.Name + "`"

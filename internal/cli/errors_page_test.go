@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"fmt"
-	"net/http"
 	"os"
 	"regexp"
 	"slices"
@@ -21,18 +19,6 @@ func TestErrorsPage(t *testing.T) {
 	m.exitCodes()
 	m.printf("%s", errorCodesIntroduction)
 	codes := slices.SortedFunc(slices.Values(op.Codes()), func(a, b op.Code) int { return strings.Compare(a.String(), b.String()) })
-	m.printf("\n| status | codes |\n|---|---|\n")
-	for status := range 600 {
-		var links []string
-		for _, code := range codes {
-			if errcode.Of(code).Status == status {
-				links = append(links, fmt.Sprintf("[`%s`](#%[1]s)", code))
-			}
-		}
-		if len(links) > 0 {
-			m.printf("| %d | %s |\n", status, strings.Join(links, ", "))
-		}
-	}
 	m.printf("%s", specificStatuses)
 	for _, code := range codes {
 		m.errorCode(code)
@@ -58,14 +44,15 @@ messages. The command also ends with an [exit code](#exit-codes). Let programs c
 const errorCodesIntroduction = `
 ## Error codes
 
-Each entry has the meaning of a code, and the hint that each interface gives with it. In a hint, ` + "`{path}`" + ` stands for the node that
-the error is about, and ` + "`{parent}`" + ` for its parent. Before you repeat a write whose outcome is unknown, read [Retries](retries.md).
+Each entry has the meaning of a code, and the hint that the HTTP API gives with it. The command and the Go client give hints in their
+own terms. In a hint, ` + "`{path}`" + ` stands for the node that the error is about, and ` + "`{parent}`" + ` for its parent.
+Before you repeat a write whose outcome is unknown, read [Retries](retries.md).
 `
 
 const specificStatuses = "\nSome errors have a more specific status with the same code: 404 and 405 for unknown routes and methods (`unsupported`), 408 for a\n" +
 	"body that didn't arrive in time (`timeout`), 415 for unsupported bodies (`bad_request`), 421 for an unknown host name (`denied`),\n" +
-	"426 for a plain request to the WebSocket route (`bad_request`), and 429 for a client that has used up its\n" +
-	"[share](limits.md#shares) (`overloaded`).\n"
+	"426 for a plain request to the WebSocket route (`bad_request`), and 429 for a client that has reached its\n" +
+	"[per-client limit](limits.md#limits-for-each-client) (`overloaded`).\n"
 
 // exitCodes writes the help topic, with its lists as tables.
 func (m *markdown) exitCodes() {
@@ -84,13 +71,9 @@ func (m *markdown) exitCodes() {
 func (m *markdown) errorCode(code op.Code) {
 	i := errcode.Of(code)
 	retry := map[errcode.Retry]string{
-		errcode.AtOnce:     " A retry can succeed at once, on another member.",
-		errcode.Later:      " A retry can succeed after a pause.",
-		errcode.Eventually: " A retry can succeed once something has been released or freed.",
+		errcode.AtOnce:     " Retry at once, on another member.",
+		errcode.Later:      " Retry after a pause.",
+		errcode.Eventually: " Retry when something has been released or freed.",
 	}
-	m.printf("\n### `%s`\n\n%s. HTTP status %d (%s), exit code %d.%s\n\n", code, i.Title, i.Status, http.StatusText(i.Status), i.Exit, retry[i.Retry])
-	if strings.HasPrefix(i.Command, "coord ") {
-		i.Command = "`" + i.Command + "`"
-	}
-	m.printf("- **HTTP:** %s\n- **Command:** %s\n- **Go:** %s\n", i.HTTP, i.Command, i.Go)
+	m.printf("\n### `%s`\n\n%s. HTTP status %d, exit code %d.%s\n\n%s\n", code, i.Title, i.Status, i.Exit, retry[i.Retry], i.HTTP)
 }

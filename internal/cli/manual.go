@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"io/fs"
 	"regexp"
 	"strings"
 
@@ -20,7 +22,7 @@ func newManual(stdio command.Stdio) *cobra.Command {
 		Long: `Print a page of this release's manual, or one section of it, as Markdown. Without PAGE, list the pages. The pages are
 part of the program, so this needs no cluster and no network.
 
-PAGE may also be the target of a link, such as backup.md#restore-a-cluster, or the runbook_url of an alert.
+PAGE may also be a title, the target of a link, such as backup.md#restore-a-cluster, or the runbook_url of an alert.
 
 For a browser, with pictures and a search, the packages install the manual as /usr/share/doc/coord/manual/index.html.`,
 		Example: "  coord manual\n  coord manual locks | less\n  coord manual runbooks CoordNoLeader\n  coord manual errors stale_token",
@@ -37,22 +39,44 @@ For a browser, with pictures and a search, the packages install the manual as /u
 	}
 }
 
+// mergedPages leads from the pages of earlier releases to the text that has replaced them. A section has an entry only if it went to
+// another place than its page.
+var mergedPages = map[string]string{
+	"download":                    "install#download-and-verify-a-release",
+	"fencing":                     "outside-resources",
+	"go-reference":                "go-client",
+	"lab":                         "consistency#the-consistency-lab",
+	"memory":                      "limits#the-memory-budget",
+	"memory#when-memory-is-short": "troubleshooting#a-member-is-short-of-memory",
+	"memory#why-memory-grows-while-the-data-doesnt": "troubleshooting#memory-grows-while-the-data-doesnt",
+	"memory#after-an-upgrade-from-05":               "upgrading#skipping-a-release",
+	"older-releases":                                "upgrading",
+	"older-releases#old-names-of-options":           "configuration#old-names-of-options",
+}
+
 // readManual returns the text that the arguments of coord manual select.
 func readManual(args []string) (string, error) {
 	if len(args) == 0 {
 		return manualContents()
 	}
 	file, anchor, _ := strings.Cut(args[0], "#")
-	name := manual.Name(file)
-	page, err := docs.Pages.ReadFile(name + ".md")
+	name, rest := manual.Name(file), args[1:]
+	if link, ok := mergedPages[name]; ok {
+		return readManual([]string{cmp.Or(mergedPages[name+"#"+slug(anchor+" "+strings.Join(rest, " "))], link)})
+	}
+	if _, err := fs.Stat(docs.Pages, name+".md"); err != nil {
+		name, rest = pageByTitle(append([]string{file}, rest...))
+	}
+	source, err := docs.Pages.ReadFile(name + ".md")
 	if err != nil {
 		return "", &command.Error{Code: command.ExitNotFound, Err: fmt.Errorf("the manual has no page %q", file), Next: "coord manual"}
 	}
-	wanted := slug(anchor + " " + strings.Join(args[1:], " "))
+	page := testMark.ReplaceAllString(string(source), "$1")
+	wanted := slug(anchor + " " + strings.Join(rest, " "))
 	if wanted == "" {
-		return string(page), nil
+		return page, nil
 	}
-	text, others := section(string(page), wanted)
+	text, others := section(page, wanted)
 	if text == "" {
 		return "", &command.Error{
 			Code: command.ExitNotFound, Err: fmt.Errorf("the page %s has no section %q", name, wanted),
@@ -60,6 +84,32 @@ func readManual(args []string) (string, error) {
 		}
 	}
 	return text, nil
+}
+
+// testMark matches the first line of a code block with words after its language, which are for the tests of the examples.
+var testMark = regexp.MustCompile("(?m)^( *```\\w+) .*$")
+
+// pageByTitle returns the page whose title in the contents is the first words, and the remaining words. If no title is, it returns
+// the only page whose title has the first word. Otherwise the name is empty.
+func pageByTitle(words []string) (name string, rest []string) {
+	summary, _ := docs.Pages.ReadFile("SUMMARY.md") // embedded
+	entries := contentsEntry.FindAllStringSubmatch(string(summary), -1)
+	for n := len(words); n > 0; n-- {
+		for _, m := range entries {
+			if m[3] != "" && slug(m[2]) == slug(strings.Join(words[:n], " ")) {
+				return m[3], words[n:]
+			}
+		}
+	}
+	for _, m := range entries {
+		if m[3] != "" && strings.Contains("-"+slug(m[2])+"-", "-"+slug(words[0])+"-") {
+			if name != "" {
+				return "", nil
+			}
+			name = m[3]
+		}
+	}
+	return name, words[1:]
 }
 
 // contentsEntry matches the title of a part, or the link to a page of [docs.Pages].

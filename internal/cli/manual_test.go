@@ -22,7 +22,7 @@ func TestManualPages(t *testing.T) {
 			t.Errorf("coord manual doesn't list %s", file)
 		}
 		args := strings.Fields(strings.Trim(manual.Ref("docs/"+file), "`"))
-		if r := execute(t.Context(), "", args[1:]...); r.code != 0 || r.out != readDocs(t, file) {
+		if r := execute(t.Context(), "", args[1:]...); r.code != 0 || r.out != testMark.ReplaceAllString(readDocs(t, file), "$1") {
 			t.Errorf("%s exits with %d, and doesn't print %s: %s", args, r.code, file, r.err)
 		}
 	}
@@ -47,6 +47,58 @@ func TestManualArguments(t *testing.T) {
 		if r := execute(t.Context(), "", strings.Fields("manual "+args)...); r.code != 3 || !strings.Contains(r.err, want) {
 			t.Errorf("coord manual %s gives %+v; want exit code 3 and %q", args, r, want)
 		}
+	}
+}
+
+// TestManualTitles: a title of the list, or a word that only one title has, selects a page.
+func TestManualTitles(t *testing.T) {
+	for title, name := range map[string]string{
+		"tutorial":                  "getting-started",
+		"Watches":                   "staying-current",
+		"Errors-and-exit-codes":     "errors",
+		"http api create operation": "http-reference create-operation",
+		"commands#global-flags":     "cli global-flags",
+	} {
+		got, err := readManual(strings.Fields(title))
+		if want, _ := readManual(strings.Fields(name)); err != nil || got != want {
+			t.Errorf("coord manual %s doesn't print %s (%v)", title, name, err)
+		}
+	}
+	for _, word := range []string{"and", "", "?"} {
+		if r := execute(t.Context(), "", "manual", word); r.code != 3 {
+			t.Errorf("coord manual %q exits with %d; want 3", word, r.code)
+		}
+	}
+}
+
+// TestManualMergedPages: the name of a page that an earlier release had leads to its text, with or without a section.
+func TestManualMergedPages(t *testing.T) {
+	for args, want := range map[string]string{
+		"download":                            "cosign verify-blob",
+		"fencing.md#the-paused-holder":        "## The paused holder",
+		"go-reference Phases of a session":    "`Suspended`",
+		"lab":                                 "`stale-read`",
+		"memory":                              "GOMEMLIMIT",
+		"memory When memory is short":         "waited for the garbage collector",
+		"older-releases":                      "## Skipping a release",
+		"older-releases#old-names-of-options": "zk-max-watches",
+	} {
+		if got, err := readManual(strings.Fields(args)); err != nil || !strings.Contains(got, want) {
+			t.Errorf("coord manual %s lacks %q (%v)", args, want, err)
+		}
+	}
+	for old := range mergedPages {
+		if _, err := readManual([]string{old}); err != nil {
+			t.Errorf("coord manual %s: %v", old, err)
+		}
+	}
+}
+
+// TestManualMarks: the marks for the tests of the examples aren't printed.
+func TestManualMarks(t *testing.T) {
+	r := execute(t.Context(), "", "manual", "cli", "coord-get")
+	if !strings.Contains(r.out, "\n```sh\ncoord get ") || strings.Contains(r.out, "no-run") {
+		t.Errorf("coord manual cli coord-get gives %+v; want an example without its mark", r)
 	}
 }
 

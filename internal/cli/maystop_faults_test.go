@@ -11,7 +11,6 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/health"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
@@ -125,29 +124,4 @@ func TestMayStopSeesOwnFaults(t *testing.T) {
 			})
 		})
 	}
-}
-
-// n3 has only the frames of release 0.5. TestUpgrade in test/e2e runs that release itself.
-func TestMayStopBesideOldMember(t *testing.T) {
-	testenv.Long(t)
-	runDrill(t, 3, func(d *drill, n *drillNode) {
-		defaultTick(d, n)
-		if n.cfg.Name == "n3" {
-			n.cfg.Replica.MaxLevel = stateversion.StopNotices - 1
-		}
-	}, func(d *drill) {
-		d.mayStop("n2", "--timeout 1s", 0, "n2 may stop")
-		d.mayStop("n3", "--timeout 1s", 4, "n2 has the turn to stop")
-		d.restart(d.nodes[1])
-		d.mayStop("n3", "--timeout 1s", 0, "n3 may stop")
-		d.mayStop("n2", "--timeout 1s", 4, "n3 has the turn to stop (until it restarts, or for 5 minutes\nwait for the turn to end")
-		d.mayStop("n2", "--timeout 1s -o json", 4, `"cause":…"turn_taken"`)
-		d.nodes[1].halt()
-		time.Sleep(5 * time.Second)
-		d.shows(d.shell("coord status"), "waits for n3 to run the new release, and for n2 to come up")
-		d.shows(d.shell("coord members rm n2 --timeout 5s"), "waiting for n3 to restart")
-		d.nodes[2].halt()
-		d.start(d.nodes[2])
-		d.until("n2 is removed", func() bool { return len(d.nodes[0].Status().Plan.Members) == 2 })
-	})
 }

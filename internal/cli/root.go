@@ -84,7 +84,7 @@ watch --exec) end with the exit code of the program, or with:
 serve and dev also end with:
 
   65  the data directory is damaged, or belongs to another member, cluster or version
-  74  the member couldn't write to its data directory when it started or stopped, or its disk hangs`,
+  74  the member couldn't write to its data directory, or its disk hangs`,
 	}
 }
 

@@ -65,6 +65,13 @@ type Keyer interface {
 	DoOnce(ctx context.Context, o op.Op, key string) (*op.Result, error)
 }
 
+// Endurer is a Conn that can keep its session through an outage. Otherwise it gives up a session that it can't confirm in time.
+type Endurer interface {
+	// Endure waits until ctx ends, which must include the end of Context. Meanwhile the session ends only when the cluster
+	// says so. It is for a session that excludes nobody, and whose nodes should outlast an outage.
+	Endure(ctx context.Context)
+}
+
 // Awaiter is a Conn that can wait for a change and read in one request.
 type Awaiter interface {
 	// Await executes the read operation o on a state that includes a change after from that matches f, and waits for

@@ -14,9 +14,17 @@ import (
 
 // adminToken returns the hash of the token in admin-token-file. Only a new cluster asks for it, so the file may be deleted afterwards.
 func (s *server) adminToken() (op.Hash, error) {
+	hash, err := readAdminToken(s.Options.AdminTokenFile)
+	if err != nil {
+		return hash, fmt.Errorf("admin-token-file: %w", err)
+	}
+	return hash, nil
+}
+
+func readAdminToken(file string) (op.Hash, error) {
 	const limit = 4096
 	var text string
-	raw, err := userfile.Read(s.Options.AdminTokenFile, limit)
+	raw, err := userfile.Read(file, limit)
 	if err == nil {
 		text, err = userfile.Text(raw)
 	}
@@ -25,7 +33,7 @@ func (s *server) adminToken() (op.Hash, error) {
 		err = errors.New("it must contain only a token: " + spec.TokenForm)
 	}
 	if err != nil {
-		return op.Hash{}, fmt.Errorf("admin-token-file: %w", err)
+		return op.Hash{}, err
 	}
 	return sha256.Sum256([]byte(token)), nil
 }

@@ -1,9 +1,12 @@
 package server
 
 import (
+	"fmt"
 	"log/slog"
+	"strings"
 	"testing"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/server/config"
@@ -35,4 +38,25 @@ func TestIgnoredAdminToken(t *testing.T) {
 		state.Apply(&op.Batch{Requests: []*op.Request{{Op: o, Auth: []op.Identity{op.Super}}}})
 	}
 	expect("with a rule", false)
+}
+
+// check-config finds a token file that a new cluster would wait for. Other members don't read it.
+func TestCheckAdminTokenFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	writeFiles(t, map[string][]byte{"text": []byte("secret"), "token": []byte(spec.NewToken() + "\r\n"), "used/wal-0000000000000001.log": nil})
+	for _, c := range []struct {
+		file, dir string
+		joins     bool
+		want      string
+	}{
+		{"missing", "new", false, "missing"}, {"text", "new", false, "only a token"}, {"token", "new", false, ""},
+		{"missing", "used", false, ""}, {"missing", "new", true, ""},
+	} {
+		o := config.New()
+		o.AdminTokenFile, o.DataDir = c.file, c.dir
+		o.CreateCluster = !c.joins
+		if err := Check(o)["admin-token-file"]; (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%+v: Check finds %v", c, err)
+		}
+	}
 }

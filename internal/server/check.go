@@ -26,6 +26,11 @@ func Check(o *config.Config) map[string]error {
 	if o.DataDir != "" {
 		found.add("data-dir", storage.CheckFiles(o.DataDir))
 	}
+	if o.AdminTokenFile != "" && o.CreateCluster && !storage.HasLog(o.DataDir) { // only a new cluster reads it
+		if _, err := readAdminToken(o.AdminTokenFile); err != nil {
+			found.add("admin-token-file", fmt.Errorf("%w; a new cluster serves nobody without the token", err))
+		}
+	}
 	checkPorts(found, nil, o)
 	return found
 }
@@ -37,11 +42,8 @@ func CheckRestart(now, next *config.Config, members int) map[string]error {
 	found.add("tls-dir", next.NeedTLSDir())
 	switch {
 	case now.DataDir == "":
-	case filepath.Clean(next.DataDir) != filepath.Clean(now.DataDir):
-		if storage.HasLog(now.DataDir) && !storage.HasLog(next.DataDir) {
-			found.add("data-dir", fmt.Errorf("the data is in %s, but the member would start without it in %s; move it there while the member is stopped",
-				now.DataDir, next.DataDir))
-		}
+	case !sameDirectory(now.DataDir, next.DataDir):
+		found.add("data-dir", checkMove(now.DataDir, next.DataDir))
 		found.add("data-dir", storage.CheckFiles(next.DataDir))
 	default:
 		if next.Name != now.Name {
@@ -56,6 +58,24 @@ func CheckRestart(now, next *config.Config, members int) map[string]error {
 	}
 	checkPorts(found, now, next)
 	return found
+}
+
+func sameDirectory(a, b string) bool {
+	infoA, errA := os.Stat(a)
+	infoB, errB := os.Stat(b)
+	return filepath.Clean(a) == filepath.Clean(b) || (errA == nil && errB == nil && os.SameFile(infoA, infoB))
+}
+
+// checkMove returns an error if a member would leave its data behind. Nothing proves that a copy has all of it.
+func checkMove(now, next string) error {
+	switch {
+	case !storage.HasLog(now):
+		return nil
+	case storage.HasLog(next):
+		return fmt.Errorf("the data is in %s, but the member would start with %s, which may lack its latest writes; "+
+			"stop the member, replace %[2]s by %[1]s, and start it", now, next)
+	}
+	return fmt.Errorf("the data is in %s, but the member would start without it in %s; move it there while the member is stopped", now, next)
 }
 
 // checkLinks finds options with which the member would start, but be cut off from the others.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/coord-kv/coord/api"
+	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 )
 
@@ -17,6 +18,7 @@ const ownFiles = 256
 // otherwise "".
 func maxConns(may, members, files int) (int, string) {
 	room := max(files-ownFiles, files/2) / members
+	room = max(room-frontend.SparePlaces(room), room/2)
 	if may <= room {
 		return may, ""
 	}

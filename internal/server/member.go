@@ -10,7 +10,6 @@ import (
 
 	"github.com/coord-kv/coord/api"
 	"github.com/coord-kv/coord/internal/base/certs"
-	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/cluster/backup"
 	"github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/cluster/peer"
@@ -24,6 +23,7 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/platform"
 	"github.com/coord-kv/coord/internal/server/config"
 	"github.com/coord-kv/coord/internal/server/spool"
+	"github.com/coord-kv/coord/watch"
 )
 
 // Member describes one member of this process.
@@ -137,6 +137,14 @@ func (s *server) newMetrics() *api.Metrics {
 	return m
 }
 
+// The front ends find these by type assertions, which would fail in silence after a change of a method.
+var (
+	_ frontend.Abilities = (*member.Member)(nil)
+	_ api.BackupWriter   = (*member.Member)(nil)
+	_ api.Transferrer    = (*member.Member)(nil)
+	_ api.Upgrader       = (*member.Member)(nil)
+)
+
 func (s *server) open(spec Member) (*running, error) {
 	ln, err := spec.listen()
 	if err != nil {
@@ -165,7 +173,7 @@ func (s *server) open(spec Member) (*running, error) {
 	c.Guard = api.NewGuard(c) // for all front ends, so that a client has one share whatever protocols it uses
 	r.frontend = c.Guard.Frontend()
 	r.frontend.ReportLeaks(spec.conditions)
-	for _, option := range s.Options.BeyondBudget() {
+	for _, option := range s.loaded.BeyondBudget() { // a max-connections that limitConns has lowered stays within the budget
 		r.frontend.Exempt(option)
 	}
 	if r.http, err = api.New(c); err != nil {
@@ -238,7 +246,7 @@ func (s *server) settings(spec Member) []api.Setting {
 func (s *server) memberConfig(spec Member, log *slog.Logger, metrics *api.Metrics) member.Config {
 	c := member.Config{
 		Name: spec.Name, Dir: spec.Dir, Memory: spec.Memory, Members: spec.Cluster, Listener: spec.Peers,
-		Logger: log, Conditions: spec.conditions, Observe: metrics.Metrics, History: s.Options.HistoryLimits(), AcceptCutTail: s.Options.AcceptCutTail,
+		Logger: log, Conditions: spec.conditions, Observe: metrics.Metrics, History: s.historyLimits(), AcceptCutTail: s.Options.AcceptCutTail,
 		JoinOnly: !s.Options.CreateCluster || mustJoin(spec), JournalBytes: s.Options.JournalBytes, OldStateBytes: s.oldStateBytes(),
 		Replica: replica.Config{
 			Tick: s.Options.Tick, ElectionTicks: s.Options.ElectionTicks(), MinFreeSpace: s.Options.SpaceMark, RequestTimeout: s.Options.Limits.RequestTimeout,
@@ -265,12 +273,18 @@ func (s *server) memberConfig(spec Member, log *slog.Logger, metrics *api.Metric
 
 // maxData returns the maximum size of the state for each member. Members in one process share its memory.
 func (s *server) maxData() int64 {
-	return cmp.Or(s.Options.MaxData, budget.Of(memory.Available()).MaxData()/int64(len(s.Members)))
+	return cmp.Or(s.Options.MaxData, s.budget().MaxData()/int64(len(s.Members)))
+}
+
+func (s *server) historyLimits() watch.Limits {
+	l := s.Options.History
+	l.MemoryBytes = int(s.budget().History / 2)
+	return l
 }
 
 // oldStateBytes returns how much of an old state fits beside one of the maximum size. It is at least 1, because 0 is no limit.
 func (s *server) oldStateBytes() int64 {
-	b := budget.Of(memory.Available())
+	b := budget.Of(s.budget().Memory) // a higher max-data leaves less room
 	return max((b.Data+b.OldStates)/int64(len(s.Members))-s.maxData(), 1)
 }
 

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"runtime/debug"
 	"time"
@@ -13,6 +12,12 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/budget"
 	"github.com/coord-kv/coord/internal/server/gcpace"
 )
+
+// budget returns the limits that apply to this process.
+func (s *server) budget() budget.Budget { return s.Options.Budget(memory.Available()) }
+
+// unusedMappings is a generous estimate of the memory that a member has mapped, but doesn't use.
+const unusedMappings = 256 << 20
 
 // limitMemory logs the budget, and gives the collector its limit and the brake until undo is called. It must come before a member
 // loads its data.
@@ -26,9 +31,11 @@ func (s *server) limitMemory() (undo func()) {
 	}
 	if !s.Development {
 		attrs := []any{"memory", phrase.Mebibytes(limit.Bytes), "from", limit.Source}
-		b := budget.Of(limit.Bytes)
-		b.Data = cmp.Or(s.Options.MaxData, b.Data)
-		s.Log.Info("memory budget", append(attrs, b.Attrs()...)...)
+		s.Log.Info("memory budget", append(attrs, s.budget().Attrs()...)...)
+	}
+	if mapped := memory.MappingLimit(); mapped-unusedMappings < limit.Bytes {
+		s.Log.Warn("ulimit -d (LimitDATA) may crash the member, which can't keep a limit on mapped memory; replace it by MemoryMax or GOMEMLIMIT",
+			"ulimit", phrase.Mebibytes(mapped), "memory", phrase.Mebibytes(limit.Bytes), "from", limit.Source)
 	}
 	if chosen := debug.SetMemoryLimit(-1); chosen != budget.Unknown && chosen > limit.Bytes {
 		s.Log.Warn("GOMEMLIMIT is above the member's memory, and doesn't apply; remove it", "GOMEMLIMIT", phrase.Mebibytes(chosen),

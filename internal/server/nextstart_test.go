@@ -41,7 +41,7 @@ func TestNextStart(t *testing.T) {
 	const file = "data-dir: data\ntls-dir: certs/n1\naudit-log: logs/audit\nlisten: \"127.0.0.1:7070\"\n"
 	const list = "name: n1\ncluster: n1=a:7071,n2=b:1,n3=c:1\n"
 	plan.Files["coord.yaml"] = []byte(file + list)
-	for _, name := range []string{"data/manifest.db", "data/wal-0000000000000001.log", "data/admin.sock", "logs/audit"} {
+	for _, name := range []string{"data/manifest.db", "data/wal-0000000000000001.log", "data/admin.sock", "logs/audit", "copy/manifest.db", "copy/wal-0000000000000001.log"} {
 		plan.Files[name] = nil
 	}
 	writeFiles(t, plan.Files)
@@ -78,6 +78,8 @@ func TestNextStart(t *testing.T) {
 	for _, c := range []struct{ old, new, option, cause string }{
 		{"certs/n1", "cert/n1", "tls-dir", "cert/n1"},
 		{"data-dir: data", "data-dir: elsewhere", "data-dir", "would start without it"},
+		{"data-dir: data", "data-dir: copy", "data-dir", "may lack its latest writes"},
+		{"data-dir: data", "data-dir: logs/../data/", "", ""},
 		{"name: n1", "name: n2", "name", "belongs to member"},
 		{list, "", "cluster", "several members"},
 		{"tls-dir: certs/n1\n", "", "tls-dir", "cut off"},

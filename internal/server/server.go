@@ -140,6 +140,9 @@ func (s *server) run(ctx, life context.Context, stop func()) error {
 	if !s.Guest {
 		g.Go(func() error { gcpace.Run(life, stateOf(running)); return nil })
 		g.Go(func() error { watchMemory(life, running); return nil })
+		for _, r := range running {
+			g.Go(func() error { r.watchRoom(life, s.budget(), r.next.conditions); return nil })
+		}
 	}
 	checking, stopChecking := context.WithCancel(life)
 	defer stopChecking()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/coord-kv/coord/api"
 	"github.com/coord-kv/coord/internal/base/certs"
+	"github.com/coord-kv/coord/internal/base/datafile"
 	"github.com/coord-kv/coord/internal/base/kerberos"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/front/frontend"
@@ -145,7 +146,7 @@ func readSASLUsers(file string) (users map[string]string, err error) {
 // parseSASLUsers returns errors without any text of the file. Every account can read them as findings, and after a mistake even a key
 // may be a password.
 func parseSASLUsers(file string, raw []byte) (map[string]string, error) {
-	users, err := userfile.Values(file, raw)
+	users, err := datafile.Values(file, raw)
 	if e, ok := errors.AsType[*userfile.Error](err); ok {
 		return nil, &userfile.Error{Line: e.Line, What: `each user needs one line of the form NAME: "PASSWORD", in UTF-8`}
 	}

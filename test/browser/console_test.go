@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -116,6 +117,9 @@ func TestRecipeActions(t *testing.T) {
 	p.visit("elections")
 	p.click("li:nth-child(2) button", "Make leader…")
 	p.confirm("Transfer")
+	var asked struct{ Leader struct{ Session string } }
+	json.Unmarshal([]byte(m.do("GET", "/elections/scheduler", "")), &asked)
+	m.do("DELETE", "/sessions/"+asked.Leader.Session, "") // the old leader has stopped
 	p.see(".holder", "scheduler-3")
 	p.see(".timeline[aria-label$='scheduler-1, scheduler-3']", "")
 

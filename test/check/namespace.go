@@ -359,7 +359,11 @@ func (n *Namespace) set(x *op.Set) op.Result {
 	if at.kind == op.TTL {
 		at.touched = n.clock(x.Path, at.kind)
 	}
+	leads := n.stateVersion >= 7 && n.inTerm(&op.Term{Dir: x.Path, Token: at.mzxid}).Err == nil
 	n.changed(x.Path, at)
+	if leads {
+		n.remove(op.Join(x.Path, n.terms[x.Path].node))
+	}
 	return op.Result{Stat: n.stat(x.Path)}
 }
 

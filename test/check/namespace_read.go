@@ -238,6 +238,7 @@ func (n *Namespace) takeTerm(session op.SessionID, x *op.Lead) op.Result {
 	if !ok || !at.numbered || session == 0 || at.owner != session || n.numberedChildren(x.Dir)[0].name != x.Node {
 		return no(op.NotHolder)
 	}
+	delete(n.terms, x.Dir) // so that set deposes nobody
 	res := n.set(&op.Set{Path: x.Dir, Data: x.Data, If: op.Always})
 	n.terms[x.Dir] = term{n.zxid, at.czxid, x.Node}
 	return res

@@ -11,7 +11,7 @@ func TestContents(t *testing.T) {
 	contents := readPage(t, root+"/docs/SUMMARY.md")
 	for _, page := range pages(t, docs...) {
 		name := strings.TrimPrefix(filepath.ToSlash(page), root+"/docs/")
-		if n := strings.Count(contents, "]("+name+")"); n != 1 && name != "SUMMARY.md" {
+		if n := strings.Count(contents, "]("+name+")"); n != 1 && name != "SUMMARY.md" && name != "README.md" {
 			t.Errorf("docs/SUMMARY.md lists %s %d times", name, n)
 		}
 	}

@@ -23,6 +23,5 @@
 // `go get` installs this checkout as the latest release of coord.
 //
 // If a response has a status of 400 or above, a comment must begin with this status ("# 412: …"), and each such comment
-// needs a response. `curl -N` is stopped after it has printed something, or all lines that the page shows. After an
-// answer with a secret, $ID, $SESSION and $SECRET are set to its fields id, session and secret.
+// needs a response. `curl -N` is stopped after it has printed something, or all lines that the page shows.
 package doctest

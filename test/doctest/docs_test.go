@@ -50,14 +50,17 @@ func TestMain(m *testing.M) {
 // patience is the maximum time for each step, also on a very slow machine.
 const patience = 2 * time.Minute
 
-// TestExamples runs the examples of every page except docs/api-rules.md, which has its own test in package api.
+// firstPages are those that a new user follows. Their examples run also in a quick run of the tests.
+var firstPages = []string{"README.md", "getting-started.md"}
+
+// TestExamples runs the examples of every page.
 func TestExamples(t *testing.T) {
 	testenv.NeedPrograms(t, "curl", "gzip", "gunzip")
 	for _, name := range pages(t, "README.md", "docs/*.md", "docs/internals/*.md") {
-		if filepath.Base(name) == "api-rules.md" {
-			continue
-		}
 		t.Run(strings.TrimPrefix(strings.TrimPrefix(name, root+"/"), "docs/"), func(t *testing.T) {
+			if !slices.Contains(firstPages, filepath.Base(name)) {
+				testenv.Long(t)
+			}
 			t.Parallel()
 			p := &page{t: t, dir: t.TempDir(), notes: t.TempDir(), ports: map[string]int{}}
 			for _, b := range blocks(readPage(t, name)) {
@@ -204,15 +207,10 @@ func (p *page) expect(b block, out string, err error, want []string) {
 	}
 }
 
-// resetNotes creates the files of the preamble, and forgets the refused requests.
+// resetNotes forgets the refused requests.
 func (p *page) resetNotes() {
-	for name, text := range map[string]string{"refused": "", "vars": ""} {
-		file := filepath.Join(p.notes, name)
-		if _, err := os.Stat(file); err != nil || name == "refused" {
-			if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-				p.t.Fatal(err)
-			}
-		}
+	if err := os.WriteFile(filepath.Join(p.notes, "refused"), nil, 0o600); err != nil {
+		p.t.Fatal(err)
 	}
 }
 
@@ -255,7 +253,7 @@ func (p *page) prepare(cmd *exec.Cmd) {
 			cmd.Env = append(cmd.Env, v)
 		}
 	}
-	cmd.Env = append(cmd.Env, "PATH="+binDir+":"+os.Getenv("PATH"), "NO_PROXY=*", "HOME="+p.dir,
+	cmd.Env = append(cmd.Env, "PATH="+binDir+":"+os.Getenv("PATH"), "NO_PROXY=*", "no_proxy=*", "HOME="+p.dir, "XDG_CONFIG_HOME=",
 		"COORD_ENDPOINTS="+p.move("http://localhost:7070"), "COORD_TIMEOUT="+patience.String(),
 		"COORD_TICK=100ms", "COORD_ELECTION_TIMEOUT=4s") // so that a pause of the machine causes no election in the middle of a page
 	cmd.Env = append(cmd.Env, p.env...)
@@ -282,7 +280,7 @@ func (p *page) port(shown string) int {
 // serve starts the first member of the page.
 func (p *page) serve() {
 	if !p.served {
-		p.terminals(block{text: "coord serve --name n1 --data-dir .coord --listen 127.0.0.1:7070 --peer-listen 127.0.0.1:7071\n"})
+		p.terminals(block{text: "coord serve --name n1 --data-dir coord.data/n1 --listen 127.0.0.1:7070 --peer-listen 127.0.0.1:7071\n"})
 	}
 }
 

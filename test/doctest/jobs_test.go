@@ -73,7 +73,7 @@ func (p *page) openTerminal() *terminal {
 
 var (
 	// jobNotice is what a shell prints about a job that a signal has ended. Pages leave it out, because shells differ.
-	jobNotice = regexp.MustCompile(`(?m)^(sh: line \d+: +\d+ )?(Killed|Terminated)( .*)?\n`)
+	jobNotice = regexp.MustCompile(`(?m)^(sh: line \d+: +\d+ )?(Killed|Terminated)(:? .*)?\n`)
 	// spaces separate the columns of a table, whose widths depend on ports, ids and times.
 	spaces = regexp.MustCompile(` +`)
 )

@@ -29,7 +29,8 @@ func goGet(t *testing.T) []string {
 	is := strings.Split(string(out), "\n")
 	return []string{
 		"GOPROXY=file://" + proxy + ",file://" + is[0] + "/cache/download," + is[1], "GOCACHE=" + is[2],
-		"GOSUMDB=off", "GOFLAGS=-modcacherw", "GOPATH=", "GOMODCACHE=", // below HOME, and writable, so that the test can delete it
+		"GOSUMDB=off", "GOPATH=", "GOMODCACHE=", // below HOME
+		"GOFLAGS=-modcacherw -trimpath", // so that the test can delete that cache, and its path doesn't force a new build
 	}
 }
 

@@ -1,6 +1,5 @@
 # What the examples of the documentation run in; see doc.go. DOC is a directory for notes, LINES_SHOWN how many lines the
 # page shows of a stream.
-. "$DOC/vars"
 
 curl() {
     code=0
@@ -13,12 +12,6 @@ curl() {
     *" -f "* | *" -sf "*) ;;
     *) sed -n 's/^HTTP[^ ]* \([45][0-9][0-9]\).*/\1/p' "$DOC/head" >>"$DOC/refused" ;;
     esac
-    if grep -q '"secret":' "$DOC/body"; then
-        ID=$(sed -n 's/.*"id":"\([^"]*\)".*/\1/p' "$DOC/body")
-        SECRET=$(sed -n 's/.*"secret":"\([^"]*\)".*/\1/p' "$DOC/body")
-        SESSION=$(sed -n 's/.*"session":"\([^"]*\)".*/\1/p' "$DOC/body")
-        echo "ID='$ID' SESSION='$SESSION' SECRET='$SECRET'" >"$DOC/vars"
-    fi
     return $code
 }
 

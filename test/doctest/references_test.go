@@ -109,13 +109,16 @@ func resolves(t *testing.T, page, link string) bool {
 	if _, err := os.Stat(target); err != nil || anchor == "" {
 		return err == nil
 	}
-	for _, m := range regexp.MustCompile(`(?m)^#+ (.+)$`).FindAllStringSubmatch(prose(t, target), -1) {
-		if slug(m[1]) == anchor {
-			return true
+	if anchors[target] == nil {
+		for _, m := range regexp.MustCompile(`(?m)^#+ (.+)$`).FindAllStringSubmatch(prose(t, target), -1) {
+			anchors[target] = append(anchors[target], slug(m[1]))
 		}
 	}
-	return false
+	return slices.Contains(anchors[target], anchor)
 }
+
+// anchors has those of each page that [resolves] has read. No parallel test may call that function.
+var anchors = map[string][]string{}
 
 // slug returns the anchor of a heading, as GitHub generates it.
 func slug(heading string) string {

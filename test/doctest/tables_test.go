@@ -51,9 +51,9 @@ var metric = regexp.MustCompile(`(?m)^(\w+) (\w+)\{([^}]*)\} (.*)$`)
 
 func metricsTable(list string) string {
 	var b strings.Builder
-	b.WriteString("\n| metric | type | labels | |\n|---|---|---|---|\n")
+	b.WriteString("\n| metric and labels | type | |\n|---|---|---|\n")
 	for _, m := range metric.FindAllStringSubmatch(list, -1) {
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", m[2], m[1], strings.ReplaceAll(m[3], ",", ", "), m[4])
+		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", strings.TrimSuffix(m[2]+"{"+m[3]+"}", "{}"), m[1], m[4])
 	}
 	return b.String() + "\n"
 }

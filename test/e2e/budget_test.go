@@ -37,6 +37,7 @@ const shortBudget = 160
 // With -memory, each member runs in a control group of that size, which needs root. Without it, GOMEMLIMIT gives the members a small
 // budget, and the test fails if their peaks exceed the container whose collector has that limit.
 func TestBudget(t *testing.T) {
+	testenv.Long(t)
 	testenv.NeedLinux(t, "the test reads the memory of processes")
 	for i := range *budgetSeeds {
 		seed := *firstBudgetSeed + i

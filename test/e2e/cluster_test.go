@@ -32,11 +32,15 @@ func TestMain(m *testing.M) {
 	if err != nil {
 		panic(err)
 	}
-	binary = filepath.Join(dir, "coord")
-	build := exec.Command("go", "build", "-o", binary, "github.com/coord-kv/coord/cmd/coord")
-	build.Stderr = os.Stderr
-	if err := build.Run(); err != nil {
-		panic(err)
+	testenv.HideSettings(filepath.Join(dir, "config"))
+	binary = *fleetProgram
+	if binary == "" {
+		binary = filepath.Join(dir, "coord")
+		build := exec.Command("go", "build", "-o", binary, "github.com/coord-kv/coord/cmd/coord")
+		build.Stderr = os.Stderr
+		if err := build.Run(); err != nil {
+			panic(err)
+		}
 	}
 	for _, s := range []os.Signal{syscall.SIGINT, syscall.SIGHUP} {
 		if signal.Ignored(s) { // for example under nohup; the tested programs must receive this signal

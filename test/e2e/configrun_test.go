@@ -248,3 +248,44 @@ func TestConfigRunExitCodes(t *testing.T) {
 		})
 	}
 }
+
+// TestConfigRunReloadAtBadMoment: a reload doesn't end a program for good that has no handler yet. The program then gets the
+// signal later, or is started again.
+func TestConfigRunReloadAtBadMoment(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	for _, script := range []string{
+		`[ $LIMIT = 1 ] && echo began || echo new; until grep -q 2 "$0"; do sleep 0.02; done; sleep 0.3; trap 'echo new' HUP`,
+		`trap 'trap - HUP; kill -HUP $$' HUP; [ $LIMIT = 1 ] && echo began || echo new`, // like Go's runtime
+	} {
+		c.configured(`{"limit":"1"}`)
+		env := filepath.Join(t.TempDir(), "env")
+		r := c.command("config", "run", "shop", "--settle", "0", "--reload", "HUP", "--env-file", env, "--",
+			"sh", "-c", script+"; while :; do sleep 0.05; done", env)
+		r.line()
+		c.configured(`{"limit":"2"}`)
+		if got := r.line(); got != "new" {
+			t.Errorf("%s: the program printed %q, want new", script, got)
+		}
+		r.cmd.Process.Signal(syscall.SIGTERM)
+		r.says(143, "sh gets SIGHUP")
+	}
+}
+
+// TestConfigRunChangeDuringShutdown: a change doesn't limit the time that the program takes after SIGTERM.
+func TestConfigRunChangeDuringShutdown(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	c.configured(`{"limit":"1"}`)
+	end := filepath.Join(t.TempDir(), "end")
+	r := c.command("config", "run", "shop", "--settle", "0", "--spread", "0", "--grace", "1ms", "--", "sh", "-c", `
+trap 'echo draining; until [ -e "$0" ]; do sleep 0.02; done; sleep 0.5; exit 7' TERM
+echo began
+while :; do sleep 0.05; done`, end)
+	r.line()
+	r.cmd.Process.Signal(syscall.SIGTERM)
+	r.line()
+	c.configured(`{"limit":"2"}`)
+	os.WriteFile(end, nil, 0o600)
+	r.says(7, "")
+}

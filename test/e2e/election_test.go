@@ -102,6 +102,7 @@ func startDev(t *testing.T) string {
 // leader, and the first write of the old leader after it continues is refused. Then the old leader campaigns again, and
 // leads when the other one ends.
 func TestElectionExample(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	env := []string{"COORD_ENDPOINTS=" + startDev(t)}
 	example := filepath.Join(t.TempDir(), "election")

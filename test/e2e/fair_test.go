@@ -19,6 +19,7 @@ import (
 // TestOneClientBlocksNobody: while one client uses as much as it can of every resource, another client is served, and
 // its session stays alive. With -v, the test prints how much longer the other client waits.
 func TestOneClientBlocksNobody(t *testing.T) {
+	testenv.Long(t)
 	testenv.NeedLoopbackRange(t)
 	for name, limit := range map[string]string{
 		"CONNECTIONS": "400", "REQUESTS": "50", "WATCHES": "100", "BODY_MEMORY": "2MiB",

@@ -54,6 +54,7 @@ func TestServeHangup(t *testing.T) {
 // TestReaderGone: when the reader of its output is gone, a command keeps what it holds, and its program continues. If
 // the program itself writes there, it ends by SIGPIPE, as in a shell.
 func TestReaderGone(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	for _, args := range [][]string{

@@ -55,6 +55,7 @@ func (m *manifest) mount(volume, caDir string, key crypto.Signer, encoded *pem.B
 // TestKubernetesSecret runs the members of deploy/kubernetes as processes that share one wildcard certificate, and
 // renews it with each key format of cert-manager.
 func TestKubernetesSecret(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	m := readManifests(t)["Certificate/coord-members"]
 	ca := newCA(t)

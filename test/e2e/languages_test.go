@@ -121,7 +121,7 @@ func holdersLoseItem(h *holders) {
 	h.await("the worker works", func() bool { return h.token(job) != 0 })
 	token := h.token(job)
 	p.must(h.t, "POST", fmt.Sprint("/v1/queues/jobs/items/", job, "/return?token=", token), "", nil)
-	h.await("the worker notices the loss, and starts again", func() bool { return h.count("was taken away") > 0 && h.token(job) > token })
+	h.await("the worker notices the loss, and starts again", func() bool { return h.count("grant has ended") > 0 && h.token(job) > token })
 
 	next := h.push(p, endlessJob)
 	p.must(h.t, "DELETE", fmt.Sprint("/v1/nodes/queues/jobs/items/", job), "", nil)

@@ -21,6 +21,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/coord-kv/coord/internal/server/config"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // manifest has the fields that the tests use, from the spec of any object in deploy/kubernetes.
@@ -235,6 +236,7 @@ func TestKubernetesManifests(t *testing.T) {
 // TestKubernetesPods runs the pods of deploy/kubernetes as processes, with their probes and the ServiceMonitor's scrape,
 // and follows the steps of docs/kubernetes-manifests.md.
 func TestKubernetesPods(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	k := newKubectl(t)
 	c := k.cluster

@@ -93,6 +93,7 @@ func TestMembersReplace(t *testing.T) {
 }
 
 func TestMembersOneThreeOne(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	n1, alone := c.members[0], c.members[0].list
@@ -163,6 +164,7 @@ func TestMembersThreeFiveThree(t *testing.T) {
 }
 
 func TestMembersAutoReplace(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := (&cluster{t: t, env: []string{"COORD_AUTO_REPLACE=true", "COORD_AUTO_REPLACE_AFTER=1s"}}).startMembers(t, 3)
 	w := startWriter(c, "/w", nil)

@@ -250,22 +250,31 @@ func socketBytes(under []string) func() int64 {
 	}
 }
 
-// limitMemory returns a command that runs a program in a new control group with the limit. With version 1, that is below the group of
-// the test, whose own limits still apply. Version 2 allows no such group beside processes, so there systemd creates it.
+// limitMemory returns a command that runs a program with the limit of -memory.
 func limitMemory(t *testing.T) []string {
-	limit := fmt.Sprint(*memoryLimit << 20)
+	under, err := newControlGroup(t, *memoryLimit<<20)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return under
+}
+
+// newControlGroup returns a command that runs a program in a new control group with that much memory. With version 1, that is below the
+// group of the test, whose own limits still apply. Version 2 allows no such group beside processes, so there systemd creates it.
+func newControlGroup(t *testing.T, bytes int64) ([]string, error) {
+	limit := fmt.Sprint(bytes)
 	groups, _ := os.ReadFile("/proc/self/cgroup")
 	own := regexp.MustCompile(`(?m):memory:(.*)$`).FindSubmatch(groups)
 	if own == nil {
 		under := []string{"systemd-run", "--scope", "--quiet", "-p", "MemoryMax=" + limit, "-p", "MemorySwapMax=0"}
 		if out, err := exec.Command(under[0], append(under[1:], "true")...).CombinedOutput(); err != nil {
-			t.Fatalf("couldn't create a control group, which needs root and systemd: %v: %s", err, out)
+			return nil, fmt.Errorf("couldn't create a control group, which needs root and systemd: %w: %s", err, out)
 		}
-		return under
+		return under, nil
 	}
 	dir, err := os.MkdirTemp(filepath.Join("/sys/fs/cgroup/memory", string(own[1])), "coord-test-")
 	if err != nil {
-		t.Fatalf("couldn't create a control group, which needs root: %v", err)
+		return nil, fmt.Errorf("couldn't create a control group, which needs root: %w", err)
 	}
 	t.Cleanup(func() {
 		// Cleanups run in reverse order, so after a failure the process may still be there.
@@ -279,8 +288,8 @@ func limitMemory(t *testing.T) []string {
 	})
 	for name, value := range map[string]string{"memory.limit_in_bytes": limit, "memory.swappiness": "0"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(value), 0o644); err != nil {
-			t.Fatal(err)
+			return nil, err
 		}
 	}
-	return []string{"sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, dir}
+	return []string{"sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, dir}, nil
 }

@@ -5,6 +5,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestOnce: of two simultaneous commands, one runs its program. The other one does nothing, and so do later ones in the
@@ -49,6 +51,7 @@ func TestOnceRetry(t *testing.T) {
 // TestOnceKilled: if the machine that runs the job fails, the next command runs it. With --at-most-once, no command
 // does in this period.
 func TestOnceKilled(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	for _, name := range []string{"retried", "given-up"} {
@@ -87,4 +90,18 @@ func TestOnceLost(t *testing.T) {
 	if out, code := c.command("once", "report", "--", "echo", "again").ends(); code != 0 || out != "again\n" {
 		t.Errorf("next command: output %q, exit code %d", out, code)
 	}
+}
+
+// TestOnceStalled: with --at-most-once, a program that was stopped because its session couldn't be confirmed isn't run again.
+func TestOnceStalled(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	c := startCluster(t, 1)
+	r := c.command("once", "report", "--at-most-once", "--", "sh", "-c", "trap 'echo stopped; exit 1' TERM; echo began; while :; do sleep 0.05; done")
+	r.line()
+	r.cmd.Process.Signal(syscall.SIGSTOP)
+	r.line()
+	r.cmd.Process.Signal(syscall.SIGCONT)
+	r.says(123)
+	c.command("once", "report", "--at-most-once", "-E", "9", "--", "echo", "again").says(9, "nothing to do")
 }

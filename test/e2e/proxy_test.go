@@ -36,6 +36,9 @@ func TestProxies(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			testenv.NeedPrograms(t, test.program)
+			if test.program == "nginx" {
+				needNginx(t)
+			}
 			t.Parallel()
 			c := startCluster(t, 1)
 			direct := c.members[0]

@@ -29,6 +29,7 @@ func (c *cluster) awaitInstances(part string, has bool) {
 // TestRegisterRestarted: a command that was killed and started again replaces its old instance at once. If its id could
 // also belong to another program, it waits until the old registration has expired.
 func TestRegisterRestarted(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	for _, args := range [][]string{{"--ttl", "2m"}, {"--id", "a", "--ttl", "4s"}} {
@@ -48,6 +49,7 @@ func TestRegisterRestarted(t *testing.T) {
 // TestHoldRestarted: if a command that holds a group membership or a node is killed and started again, it has them
 // again.
 func TestHoldRestarted(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	for _, args := range [][]string{

@@ -49,6 +49,7 @@ type leakTest struct {
 // TestNothingLeaks puts markers into every secret and hidden name, provokes errors and findings, and searches everything that a member
 // writes or shows. A new kind of secret belongs into startLeakTest, and a new way to fail into one of the steps.
 func TestNothingLeaks(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	l := startLeakTest(t)
 	l.plantNames()

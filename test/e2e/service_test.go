@@ -18,6 +18,7 @@ import (
 // TestEphemeralGoesWithItsSession creates an ephemeral node in a session without keep-alives, and waits until another
 // member no longer has the node. The node of a second session, which does send keep-alives, stays.
 func TestEphemeralGoesWithItsSession(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 3)
 	dying, living := openSession(c, c.members[0], "15s"), openSession(c, c.members[1], "2m")

@@ -19,6 +19,7 @@ import (
 // ordinary client must still be served, and the connections must use little memory. They come from several addresses,
 // because one address may not have so many, and the member has long timeouts, so that all are open at the same time.
 func TestSlowConnectionsHarmNobody(t *testing.T) {
+	testenv.Long(t)
 	testenv.NeedLinux(t, "/proc")
 	conns := 10_000
 	if limit := openFiles(t); limit < uint64(conns)+2_000 {

@@ -4,11 +4,14 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestQueueConsumerKilled: if the machine of a consumer fails, or its program does, another consumer receives the item.
 // An acknowledged item is deleted.
 func TestQueueConsumerKilled(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	c.command("queue", "push", "jobs", "one").says(0)
@@ -50,6 +53,7 @@ func TestItemLost(t *testing.T) {
 // TestBarrierTogether: the programs start when all participants are there, and the commands end when all programs have
 // ended.
 func TestBarrierTogether(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	slow := c.command("barrier", "step", "--count", "2", "--ttl", "15s", "--", "sh", "-c", "echo begun; cat; while :; do sleep 0.05; done")
@@ -68,6 +72,7 @@ func TestBarrierTogether(t *testing.T) {
 
 // TestMembershipLost: a member is in the group while its program runs. If it is removed, the program is stopped.
 func TestMembershipLost(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	watch := c.command("group", "watch", "workers")

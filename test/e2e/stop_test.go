@@ -16,6 +16,7 @@ import (
 
 // TestBlockedLog: a member whose standard error is a full pipe serves, also audited writes, reports the condition, and stops.
 func TestBlockedLog(t *testing.T) {
+	testenv.Long(t)
 	testenv.NeedLinux(t, "a named pipe that is open in both directions")
 	t.Parallel()
 	pipe := filepath.Join(t.TempDir(), "log")

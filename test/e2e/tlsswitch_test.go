@@ -21,6 +21,7 @@ import (
 
 // TestSwitchToTLS follows docs/tls.md under load: a plain cluster switches to TLS, and then to another CA.
 func TestSwitchToTLS(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := newCA(t)
 	next := newCA(t)

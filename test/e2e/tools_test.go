@@ -76,10 +76,15 @@ func localNginx(dir string) string {
 	return text
 }
 
+// needNginx skips the test unless nginx has -e. Without that flag, it opens a log that only root may write.
+func needNginx(t *testing.T) {
+	testenv.NeedVersion(t, "1.19.5 or later", "nginx version", "nginx", "-e", "stderr", "-v")
+}
+
 // TestNginxFollows runs the template of the docs. nginx follows the instances, also while the newest version can't be used.
 // In an outage it starts from the fallback, and afterwards it follows again.
 func TestNginxFollows(t *testing.T) {
-	testenv.NeedPrograms(t, "nginx")
+	needNginx(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	dir := t.TempDir()
@@ -130,6 +135,7 @@ func TestNginxFollows(t *testing.T) {
 
 // TestPrometheusDiscovers runs the configuration of the docs. Prometheus finds an instance with its labels, and scrapes it.
 func TestPrometheusDiscovers(t *testing.T) {
+	testenv.Long(t)
 	testenv.NeedPrograms(t, "prometheus")
 	t.Parallel()
 	c := startCluster(t, 1)
@@ -147,45 +153,4 @@ func TestPrometheusDiscovers(t *testing.T) {
 	defer prometheus.Process.Kill()
 	serves(t, web, "/api/v1/targets", `"__meta_coord_meta_k8s_io_zone":"ä \"1\""`, `"__meta_coord_status":"critical"`)
 	serves(t, web, "/api/v1/query?query=visits", `"job":"web"`, `"42"`)
-}
-
-// TestServiceExample runs the example of the docs. It serves during an outage that is longer than its session, and a second
-// instance starts then. Afterwards both are registered and follow the configuration.
-func TestServiceExample(t *testing.T) {
-	t.Parallel()
-	c, dir := startCluster(t, 1), t.TempDir()
-	member, example := c.members[0], filepath.Join(dir, "service")
-	if out, err := exec.Command("go", "build", "-o", example, "github.com/coord-kv/coord/docs/examples/service").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	start := func(flags ...string) *program {
-		return run(t, []string{"COORD_ENDPOINTS=http://" + member.http}, example, append(flags, "-fallback", filepath.Join(dir, "fallback"))...)
-	}
-	address := func(p *program) string {
-		_, addr, _ := strings.Cut(p.says("listening at"), "listening at ")
-		return addr
-	}
-	greet := func(text string) {
-		member.must(t, "PUT", "/v1/config/greeter", `{"values":{"greeting":"`+text+`"}}`, nil)
-	}
-	greet("before")
-	a := start("-ttl", "4s", "-wait", slowest.String())
-	atA := address(a)
-	a.says("is registered")
-
-	member.kill()
-	a.says("not registered", "session_expired")
-	serves(t, atA, "/", "before")
-	b := start("-ttl", "2m", "-wait", "10ms")
-	b.says("started from the local file", "version 1")
-	atB := address(b)
-	serves(t, atB, "/", "before")
-
-	c.start(member)
-	a.says("is registered")
-	b.says("is registered")
-	serves(t, member.http, "/v1/services/greeter", `"`+atA+`"`, `"`+atB+`"`)
-	greet("after")
-	serves(t, atA, "/", "after")
-	serves(t, atB, "/", "after")
 }

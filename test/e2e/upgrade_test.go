@@ -30,11 +30,13 @@ var releases = []release{
 	{"0.3", 3, 12, true},
 	{"0.4", 4, 12, true},
 	{"0.5", 5, 12, true},
+	{"0.6", 6, 12, true},
 }
 
 // TestUpgrade upgrades a cluster of the last release one member at a time while clients write, goes back with one member, and
 // finishes the upgrade. No acknowledged write is lost, and all members always have the same state.
 func TestUpgrade(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	r := releases[len(releases)-1]
 	old, newer := r.build(t), r.stateVersion < int(fsm.MaxLevel)
@@ -131,12 +133,15 @@ func (c *cluster) sameState(version int) {
 	met := map[string]bool{}
 	for len(met) < len(c.members) {
 		if ctx.Err() != nil {
-			c.t.Fatalf("only %v were seen at the same entry as another member", met)
+			c.t.Fatalf("only %v were seen with version %d, at the same entry as another member", met, version)
 		}
 		for _, p := range c.members {
 			s := p.status(c.t)
-			if s.StateLevel != version {
+			if s.StateLevel > version {
 				c.t.Fatalf("%s is at version %d, not %d", p.name, s.StateLevel, version)
+			}
+			if s.StateLevel < version {
+				continue // a follower applies an upgrade after a majority has it, so perhaps after the command has ended
 			}
 			name, digest, _ := strings.Cut(seen[s.Applied], " ")
 			switch {

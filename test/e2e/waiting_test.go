@@ -5,11 +5,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestWaitOutlivesOutage: a command that waits for a lock still gets it after an outage that was longer than its
 // session timeout.
 func TestWaitOutlivesOutage(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	m := c.members[0]

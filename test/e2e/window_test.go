@@ -14,8 +14,8 @@ import (
 	"github.com/coord-kv/coord/test/testenv"
 )
 
-// Each release costs a build of the whole program, so "go test ./..." would grow for ever with all of them.
-var olderReleases = flag.Bool("older-releases", false, "run the tests whose names begin with TestOlderReleases")
+// Each release costs a build of the whole program, so the tests would take ever longer with all of them.
+var olderReleases = flag.Bool("older-releases", false, "let TestOlderReleases run each release before the support window, not only the newest")
 
 func TestWindowBeginsAtLastRelease(t *testing.T) {
 	last := releases[len(releases)-1]
@@ -31,10 +31,12 @@ func TestWindowBeginsAtLastRelease(t *testing.T) {
 // TestOlderReleases runs a cluster of each release before the support window. New clients and a new member say that it is too old.
 // It is then upgraded as they advise, by stopping all members. Afterwards, the old commands still work.
 func TestOlderReleases(t *testing.T) {
+	testenv.Long(t)
+	older := releases[:len(releases)-1]
 	if !*olderReleases {
-		t.Skip("needs -older-releases")
+		older = older[len(older)-1:]
 	}
-	for _, r := range releases[:len(releases)-1] {
+	for _, r := range older {
 		t.Run(r.version, func(t *testing.T) {
 			old := r.build(t)
 			c := startRelease(t, r, old)
@@ -75,9 +77,7 @@ func TestOlderReleases(t *testing.T) {
 
 // TestOlderReleasesState: for a day after their upgrade, members of the last release have the state version of the one before.
 func TestOlderReleasesState(t *testing.T) {
-	if !*olderReleases {
-		t.Skip("needs -older-releases")
-	}
+	testenv.Long(t)
 	before, last := releases[len(releases)-2], releases[len(releases)-1]
 	c := startRelease(t, before, before.build(t))
 	program := last.build(t)

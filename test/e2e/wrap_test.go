@@ -166,6 +166,7 @@ func TestLockExitCodes(t *testing.T) {
 // TestLockLostStopsChild: if the lock is broken, the program gets SIGTERM, and it and its children get SIGKILL if they
 // ignore that. The exit code shows the reason. Writes with the old token are refused.
 func TestLockLostStopsChild(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	r := c.command("lock", "nightly", "--grace", "15s", "--", "sh", "-c", `
@@ -194,6 +195,7 @@ while :; do sleep 0.05; done`)
 // TestLockSuspendedStopsChild: if no member answers, the command can't know whether it still holds the lock. It stops
 // the program before another client can get the lock.
 func TestLockSuspendedStopsChild(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	r := c.command("lock", "nightly", "--ttl", "30s", "--grace", "15s", "--", "sh", "-c", "trap 'echo told; exit 0' TERM; "+holding)
@@ -353,6 +355,7 @@ timeout 1000 sh -c 'echo $$; sleep 1000'`)
 // TestLockPaused: if the command is suspended, it loses its lock, and its program is stopped before another client gets
 // the lock.
 func TestLockPaused(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	r := c.command("lock", "nightly", "--ttl", "15s", "--", "sh", "-c", "echo $$; trap 'exit 0' TERM; while :; do sleep 0.05; done")
@@ -432,6 +435,7 @@ func TestElect(t *testing.T) {
 
 // TestLockDelay: when a command with --delay is killed, a command with the same owner gets the lock ahead of a waiter.
 func TestLockDelay(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	log := filepath.Join(t.TempDir(), "log")

@@ -34,6 +34,7 @@ func (c *cluster) others(p *process) []*process {
 // TestZooKeeperLeaderKilled kills the leader under pipelined writes and reads. No client of the other members loses its connection, a
 // write or a notification, and all of them keep their order.
 func TestZooKeeperLeaderKilled(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startZooKeeperPorts(t)
 	for round := 0; round < 3 && !t.Failed(); round++ {
@@ -205,6 +206,7 @@ func TestZooKeeperSessionMoves(t *testing.T) {
 
 // TestZooKeeperPortAfterUpgrade: with the data of the last release without the port, the port serves after coord upgrade.
 func TestZooKeeperPortAfterUpgrade(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := &cluster{t: t, env: steady, prepare: withZooKeeperPort(t)}
 	p := c.add(t)

@@ -34,6 +34,7 @@ type cluster struct {
 	machines []*machine
 	acked    []string // paths of the acknowledged writes
 	attempts int
+	adjust   func(*member.Config) // may be nil
 
 	mu        sync.Mutex
 	listeners map[string]*memnet.Listener // by name
@@ -48,6 +49,8 @@ type machine struct {
 	name  string
 	stop  context.CancelFunc
 	ended chan error
+
+	mayExit bool // because of its disk
 }
 
 // newCluster starts members in directories below root. It must be called in a bubble.
@@ -98,6 +101,8 @@ func (m *machine) start() {
 		Replica: replica.Config{Tick: 100 * time.Millisecond, CheckpointBytes: 48 << 10, MinFreeSpace: spaceMark},
 		Disk:    storage.Options{FS: m.disk.fs(), SegmentBytes: 16 << 10},
 		History: watch.Limits{ChunkBytes: 4 << 10, MemoryBytes: 32 << 10}, JournalBytes: 1 << 20,
+
+		VerifyInterval: 10 * time.Second,
 	}
 	if m.capacity > 0 {
 		cfg.Replica.CheckpointBytes, cfg.Replica.MinFreeSpace = 0, m.capacity/4
@@ -112,6 +117,9 @@ func (m *machine) start() {
 		c.mu.Lock()
 		c.listeners[m.name+":1"] = ln
 		c.mu.Unlock()
+	}
+	if c.adjust != nil {
+		c.adjust(&cfg)
 	}
 	running, err := member.Open(cfg)
 	if err != nil {
@@ -183,7 +191,7 @@ func (c *cluster) must(err error) {
 	}
 }
 
-// until waits until try returns nil. No member may end meanwhile.
+// until waits until try returns nil. Only a member with mayExit may end meanwhile.
 func (c *cluster) until(what string, try func() error) {
 	c.t.Helper()
 	for limit := time.Now().Add(patience); ; time.Sleep(250 * time.Millisecond) {
@@ -191,7 +199,9 @@ func (c *cluster) until(what string, try func() error) {
 			if len(m.ended) > 0 {
 				m.stop()
 				m.Member = nil
-				c.t.Fatalf("%s has ended: %v", m.name, <-m.ended)
+				if err := <-m.ended; !m.mayExit || !errors.Is(err, storage.ErrDisk) || errors.As(err, new(*member.LossError)) {
+					c.t.Fatalf("%s has ended: %v", m.name, err)
+				}
 			}
 		}
 		switch err := try(); {
@@ -245,6 +255,9 @@ func (c *cluster) do(o op.Op) error {
 	defer cancel()
 	c.attempts++
 	running := c.running()
+	if len(running) == 0 {
+		return errors.New("no member runs")
+	}
 	if r := running[c.attempts%len(running)].Do(ctx, &op.Request{Op: o}); r.Err != nil {
 		return r.Err
 	}

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -26,7 +27,9 @@ type disk struct {
 	volume
 	unreadable map[string]bool // files with a bad sector, until they are replaced
 	readOnly   bool
-	failSync   bool // the next one fails
+	failSync   bool          // the next one fails
+	logFails   syscall.Errno // the error of all writes to an open file of the log; 0 for none
+	denied     []vfs.Kind    // operations for which the member lacks the permission
 	trap       *trap
 }
 
@@ -118,6 +121,10 @@ func (d *disk) hook(o vfs.Op) (fault vfs.Fault) {
 		switch {
 		case d.readOnly && (o.Changes() || o.Kind == vfs.OpOpen): // all files are opened for writing
 			fault.Err = syscall.EROFS
+		case slices.Contains(d.denied, o.Kind):
+			fault.Err = syscall.EACCES
+		case d.logFails != 0 && o.Kind == vfs.OpWrite && matches("wal-*.log", o.Name):
+			fault.Err = d.logFails
 		case d.failSync && o.Kind == vfs.OpSync && !strings.Contains(o.Name, "journal"):
 			fault.Err, d.failSync = syscall.EIO, false
 		case d.lacksSpace(o):

@@ -7,11 +7,15 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
@@ -124,6 +128,7 @@ func TestCompressedFiles(t *testing.T) {
 					}
 				}
 				compress(".gz")
+				r.kind, r.damage = kind, "deleted"
 				r.expectRecovery()
 				r.must(storage.CheckDir(m.dir))
 				r.killAll()
@@ -169,6 +174,7 @@ func TestNoWriteIntoAShortLog(t *testing.T) {
 
 // Damaged history is dropped, whether a watch, the background or a start finds it. A watch from before it learns of the gap.
 func TestDamagedHistory(t *testing.T) {
+	testenv.Long(t)
 	for _, finder := range []string{"watch", "background", "start"} {
 		t.Run(finder, func(t *testing.T) {
 			prepared(t, cell{role: "single"}, func(t *testing.T, r *run) {
@@ -215,4 +221,85 @@ func TestDamagedHistory(t *testing.T) {
 			})
 		})
 	}
+}
+
+// repairCounter counts the repairs that a member reports for its metrics.
+type repairCounter struct {
+	member.Observer
+	repairs atomic.Int64
+}
+
+func (c *repairCounter) FileRepaired() { c.repairs.Add(1) }
+
+// A finished repair stays visible, because it may show a dying disk.
+func TestRepairIsReported(t *testing.T) {
+	for _, x := range []cell{
+		{"checkpoint", "flipped", "idle", "single"}, {"old-log", "deleted", "idle", "single"}, {"newest-log", "deleted", "idle", "single"},
+		{"manifest", "emptied", "idle", "single"}, {"directory", "failed-sync", "write", "single"},
+	} {
+		t.Run(x.String(), func(t *testing.T) {
+			prepared(t, x, func(t *testing.T, r *run) {
+				m, counter := r.subject, &repairCounter{Observer: metrics.New()}
+				r.restart(m, func(c *member.Config) { c.Observe = counter })
+				if cause := m.has(condition.FilesRepaired); cause != "" {
+					t.Errorf("a healthy member reports a repair: %s", cause)
+				}
+				r.reachMoment()
+				r.expectRecovery()
+				if cause := m.has(condition.FilesRepaired); !strings.Contains(cause, m.dir) {
+					t.Errorf("the cause of the condition is %q, want the file", cause)
+				}
+				if n := counter.repairs.Load(); n != 1 {
+					t.Errorf("the member has counted %d repairs, want 1", n)
+				}
+			})
+		})
+	}
+}
+
+// restart stops a member, and starts it with another configuration.
+func (c *cluster) restart(m *machine, adjust func(*member.Config)) {
+	c.must(m.halt())
+	c.adjust = adjust
+	m.start()
+	c.settle(m)
+}
+
+// After its first pass, a member reads its files once a day.
+func TestIdleMemberReadsOnceADay(t *testing.T) {
+	testenv.Long(t)
+	prepared(t, cell{role: "single"}, func(t *testing.T, r *run) {
+		m := r.subject
+		r.restart(m, func(c *member.Config) { c.VerifyInterval, c.Replica.Tick = 0, 10*time.Second })
+		var read atomic.Bool
+		for _, x := range []struct {
+			wait time.Duration
+			want bool
+		}{{time.Minute, true}, {time.Hour, false}} {
+			read.Store(false)
+			m.change(func() { m.trap = &trap{vfs.OpRead, "checkpoint-*.ckp", func() { read.Store(true) }} })
+			time.Sleep(x.wait)
+			if read.Load() != x.want {
+				t.Errorf("within a further %v, the member has read its checkpoint: %v, want %v", x.wait, read.Load(), x.want)
+			}
+		}
+	})
+}
+
+// After a wrong chown, the open files still work. The others aren't damaged, so nothing replaces them.
+func TestDeniedPermissionIsNoDamage(t *testing.T) {
+	prepared(t, cell{role: "single"}, func(t *testing.T, r *run) {
+		m := r.subject
+		m.change(func() { m.denied = []vfs.Kind{vfs.OpOpen, vfs.OpCreate, vfs.OpRename, vfs.OpRemove} })
+		time.Sleep(30 * time.Second)
+		r.must(r.do(&op.Create{Path: "/fits-into-the-open-file"}))
+		if cause := m.has(condition.NextStart) + m.has(condition.DirectoryMoved); cause != "" {
+			t.Errorf("the member reports: %s", cause)
+		}
+		m.change(func() { m.denied = nil })
+		r.expectRecovery()
+		if cause := m.has(condition.FilesRepaired); cause != "" {
+			t.Errorf("the member has repaired an intact file: %s", cause)
+		}
+	})
 }

@@ -63,6 +63,14 @@ func (x cell) possible() bool {
 // staysBroken reports whether the cell is an exception of the manual: a member leaves alone a directory that isn't its own.
 func (x cell) staysBroken() bool { return x.kind == "directory" && x.damage == "older" }
 
+// losesDirectory reports whether a member loses all its files at once. It then needs a restart.
+func (x cell) losesDirectory() bool {
+	return x.kind == "directory" && (x.damage == "deleted" || x.damage == "emptied")
+}
+
+// exits reports whether the victims leave the work to a restart, or to the other members.
+func (x cell) exits() bool { return x.damage == "read-only" && x.role != "single" }
+
 func cells() (table []cell) {
 	for _, kind := range kinds {
 		for _, damage := range damages {
@@ -147,6 +155,9 @@ func (r *run) prepare() {
 	r.victims = []*machine{r.subject}
 	if r.role == "all" {
 		r.victims = r.machines
+	}
+	for _, m := range r.victims {
+		m.mayExit = r.exits()
 	}
 }
 
@@ -307,7 +318,17 @@ func (r *run) makeWritable() {
 
 // expectRecovery checks that the members go on, and repair their files by themselves.
 func (r *run) expectRecovery() {
-	if r.damage == "read-only" {
+	switch {
+	case r.losesDirectory():
+		r.expectSaved()
+		return
+	case r.exits():
+		r.expectExit()
+		r.makeWritable()
+		for _, m := range r.victims {
+			m.start()
+		}
+	case r.damage == "read-only":
 		r.expectRescue()
 		r.makeWritable()
 	}
@@ -324,6 +345,40 @@ func (r *run) expectRecovery() {
 			}
 			return nil
 		})
+	}
+}
+
+// expectExit waits until the victims have ended by themselves. The others must go on.
+func (r *run) expectExit() {
+	r.until("the members with a failed disk have ended", func() error {
+		if r.moment != "idle" {
+			r.tryWrite()
+		}
+		if slices.ContainsFunc(r.victims, func(m *machine) bool { return m.Member != nil }) {
+			return errors.New("one still runs")
+		}
+		return nil
+	})
+	if len(r.running()) > 0 {
+		r.write(1)
+	}
+}
+
+// expectSaved checks members that have lost their whole directory. They write their state there again, and acknowledge nothing.
+func (r *run) expectSaved() {
+	for _, m := range r.victims {
+		r.until(m.name+" has saved its state", func() error {
+			if r.moment != "idle" && r.tryWrite() == nil && len(r.victims) == len(r.machines) {
+				r.t.Fatal("a write has succeeded, although the next start may get a copy of the directory")
+			}
+			if m.has(condition.DirectoryDeleted) == "" || m.has(condition.NextStart) != "" || m.Status().Ready {
+				return fmt.Errorf("its conditions are %+v", m.Status().Conditions)
+			}
+			return nil
+		})
+	}
+	if len(r.victims) < len(r.machines) {
+		r.write(1)
 	}
 }
 

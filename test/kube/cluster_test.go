@@ -52,7 +52,8 @@ func startCluster(t *testing.T) *cluster {
 	if !*withKubernetes {
 		t.Skip("needs -kubernetes; see .ci/kubernetes")
 	}
-	testenv.NeedPrograms(t, "etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "helm", "git")
+	testenv.NeedPrograms(t, "etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "git")
+	needHelm(t)
 	address, etcd := testenv.FreeAddr(t), "http://"+testenv.FreeAddr(t)
 	c := &cluster{
 		t: t, ctx: t.Context(), dir: testenv.SocketDir(t), url: "https://" + address, token: rand.Text(), ca: newAuthority(),

@@ -15,7 +15,8 @@
 //
 // ".ci/kubernetes local" prints the line that points kubectl and helm at the cluster. It differs from a real one:
 //
-//   - Every image runs the code of the checkout. The tag 0.5 runs that release, and a tag with the word "wrong" can't be pulled.
+//   - Every image runs the code of the checkout. The tag of the last release runs that release, and a tag with the word "wrong"
+//     can't be pulled.
 //   - The pod coord-N runs on node-N. "kubectl drain node-0" takes it down until "kubectl uncordon node-0".
 //   - kubectl exec and logs work, but not port-forward. Use the address that the script prints.
 //   - There is no DNS, NetworkPolicy, resource limit or liveness probe, and mounted files aren't updated.

@@ -18,7 +18,7 @@ import (
 const (
 	chartPage = "kubernetes.md"
 	plainPage = "kubernetes-manifests.md"
-	olderPage = "older-releases.md" // its steps for Kubernetes are for the plain manifests
+	olderPage = "../CHANGELOG.md" // its steps for Kubernetes are for the plain manifests
 
 	upgrade = "helm -n coord upgrade coord deploy/chart --reset-then-reuse-values --set "
 	inPod   = "kubectl -n coord exec coord-0 -- /coord "

@@ -34,10 +34,14 @@ func must[T any](v T, err error) T {
 	return v
 }
 
+// needHelm skips the test unless Helm has the version of .ci/kubernetes. The tests compare its output and its messages.
+func needHelm(t *testing.T) {
+	testenv.NeedVersion(t, "4", `(?m)^v4\.`, "helm", "version", "--short")
+}
+
 // render runs helm template. The error has Helm's message.
 func render(t *testing.T, args ...string) (text, failure string) {
-	testenv.NeedProcesses(t)
-	testenv.NeedPrograms(t, "helm")
+	needHelm(t)
 	var messages strings.Builder
 	cmd := exec.Command("helm", append([]string{"template", "coord", root + "/deploy/chart", "-n", "coord", "--kube-version=1.30.0", "--set", "image=" + image}, args...)...)
 	cmd.Stderr = &messages

@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -27,6 +28,16 @@ func at(manifest string, path ...any) any {
 		}
 	}
 	return v
+}
+
+// releasedFile skips the rest of the test in a source archive or a shallow clone.
+func releasedFile(t *testing.T, version, path string) []byte {
+	t.Helper()
+	content, err := testenv.ReleaseFile(root, version, path)
+	if errors.Is(err, testenv.ErrNoCommit) {
+		t.Skip(err)
+	}
+	return must(content, err)
 }
 
 func valuesFile(t *testing.T, text string) string {
@@ -93,7 +104,7 @@ containerSecurityContext: {readOnlyRootFilesystem: false}
 		"spec", "containers", 0, "securityContext")
 
 	// Kubernetes refuses an upgrade that changes these.
-	old := must(testenv.ReleaseFile(root, "0.5", "deploy/kubernetes/members.yaml"))
+	old := releasedFile(t, "0.5", "deploy/kubernetes/members.yaml")
 	_, set, _ := strings.Cut(string(old), "kind: StatefulSet\n")
 	for _, field := range []string{"selector", "volumeClaimTemplates", "serviceName", "podManagementPolicy"} {
 		expectAt(t, all, "StatefulSet/coord", at(set, "spec", field), "spec", field)
@@ -145,7 +156,7 @@ func TestValuesOfLastRelease(t *testing.T) {
 	chart := filepath.Join(t.TempDir(), "deploy/chart")
 	must(0, os.CopyFS(chart, os.DirFS(root+"/deploy/chart")))
 	must(0, os.Remove(chart+"/alerts.yml"))
-	must(0, os.WriteFile(chart+"/values.yaml", must(testenv.ReleaseFile(root, testenv.LastRelease, "deploy/chart/values.yaml")), 0o600))
+	must(0, os.WriteFile(chart+"/values.yaml", releasedFile(t, testenv.LastRelease, "deploy/chart/values.yaml"), 0o600))
 	got, err := exec.Command("helm", "template", "coord", chart, "-n", "coord", "--kube-version=1.30.0", "--set", "admin.secret=own,image="+image).CombinedOutput()
 	if err != nil || string(got) != want {
 		t.Errorf("with the values of release %s, the chart renders this, with the error %v:\n%s\nwant:\n%s", testenv.LastRelease, err, got, want)

@@ -3,6 +3,7 @@
 package planted
 
 import (
+	"cmp"
 	"encoding/json"
 	"flag"
 	"os"
@@ -40,7 +41,7 @@ func TestCaught(t *testing.T) {
 			}
 			for _, p := range packages {
 				dir, run, aimed := strings.Cut(p, ":")
-				args := []string{"-vet=off", "-count=1", "-run=" + run, "-failfast", "./" + dir}
+				args := []string{"-vet=off", "-count=1", "-run=" + cmp.Or(run, "."), "-failfast", "./" + dir}
 				if dir == "test/sim" {
 					args = append(args, "-seeds=20")
 				}

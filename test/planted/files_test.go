@@ -17,7 +17,7 @@ func init() {
 			{member + "/streams.go", `s.file.Verify()`, ``},
 		}, "test/files:DamagedSnapshot"},
 		{"files-repair-needs-quorum", "a demanded checkpoint waits for an index that only a quorum reaches", []edit{
-			{core + "/checkpoints.go", `q.deadline == 1`, `false`},
+			{core + "/checkpoints.go", "q.urgency = requested\n\t\t\tq.beginIfDue()", `q.urgency = requested`},
 		}, "test/files:DamagedSnapshot"},
 		{"files-no-background-reading", "a member never reads its files until it needs them", []edit{
 			{member + "/files.go", `verifying.Go(func() { m.verifyFiles(running) })`, ``},
@@ -31,11 +31,20 @@ func init() {
 		{"files-refusal-is-slow", "the time for which a write was refused counts as that of a sync", []edit{
 			{core + "/writes.go", `c.writes.running.refused = true`, ``},
 		}, "test/files:UnwritableMember"},
+		{"files-failed-member-stays", "a member of a cluster stays up with a failed disk", []edit{
+			{member + "/files.go", `lasts && m.shouldExit(ctx, loss)`, `lasts && m.shouldExit(ctx, loss) && false`},
+		}, "test/files:UnwritableMemberExits"},
+		{"files-exit-without-manifest", "a member exits after a failed write, although its manifest is lost", []edit{
+			{storage + "/repair.go", `cmp.Or(loss.Err, s.findOpenLoss())`, `cmp.Or(loss.Err)`},
+		}, "test/files:SuspendedMember"},
+		{"files-recreated-acknowledges", "a member acknowledges writes in a directory that it has created again", []edit{
+			{core + "/writes.go", `if c.suspended {`, `if false {`},
+		}, "test/files:MoveToAnotherVolume"},
 		{"files-slow-stop-gives-up", "a stop gives up on a disk that is only slow", []edit{
 			{"internal/server/stop.go", `seen, idle = now, -1`, `seen = now`},
 		}, "internal/server:StopWatch"},
 		{"files-deletion-frees-nothing", "no checkpoint follows a large deletion", []edit{
-			{core + "/checkpoints.go", `q.burden.peak = max(q.burden.peak, c.machine.Size())`, ``},
+			{core + "/checkpoints.go", `q.reclaimable.peak = max(q.reclaimable.peak, c.machine.Size())`, ``},
 		}, "test/files:RoomAfterDeletion"},
 	}...)
 }

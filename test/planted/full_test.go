@@ -23,8 +23,17 @@ func init() {
 		{"full-note-elsewhere", "an ephemeral node outside a quota's subtree pays for a node inside it", []edit{
 			{"fsm/purpose.go", ` && op.Within(ev.Path, scope) &&`, ` &&`},
 		}, "fsm:TestScenarios/reserve"},
+		{"full-notes-pass-quota", "each deleted ephemeral node pays for a node beyond a quota", []edit{
+			{"fsm/quota.go", `m.stateVersion < stateversion.HardQuotas)`, `true)`},
+		}, "fsm:TestScenarios/reserve"},
+		{"shared-ignores-rights", "callers share a response although an ACL tells them apart", []edit{
+			{"fsm/grantees.go", `if !yield(a.ref.List) {`, `if !yield(a.ref.List[:0]) {`},
+		}, "api:TestSharedResponseKeepsRights"},
+		{"wait-interrupts-read", "the end of a wait looks like an outage", []edit{
+			{"internal/front/handler/wait.go", `if !waitIsOver(ctx) {`, `if ctx.Err() != nil {`},
+		}, "api:TestWaitEndsDuringStep"},
 		{"full-late-writes", "writes that were admitted in time use up the reserve", []edit{
-			{reserve, `Demand(x).Purpose == room.Adds`, `Demand(x).Purpose < room.Adds`},
+			{reserve, `return d.Purpose == room.Adds && d.Grows`, `return d.Purpose < room.Adds && d.Grows`},
 		}, core + "TestLateWritesLeaveReserve"},
 		{"full-endless-reserve", "the reserve has no bound", []edit{
 			{reserve, `r.used = max(0, r.used+`, `r.used = min(0, r.used+`},

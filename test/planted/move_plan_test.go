@@ -10,14 +10,14 @@ func init() {
 	)
 	bugs = append(bugs, []bug{
 		{"move-old-run-acts", "a server takes the steps of a run that another one has replaced", []edit{
-			{step, `case s.Action == Claim || s.Turn != r.Turn:`, `case s.Action == Claim:`},
+			{step, `case s.Action == Prepare || s.Ballot != r.Ballot:`, `case s.Action == Prepare:`},
 			{step, `case s.Plan != r.Plan:`, `case false:`},
 		}, orders},
-		{"move-shared-turn", "two runs get the same turn", []edit{
-			{step, `s.Turn > r.Turn:`, `s.Turn >= r.Turn:`},
+		{"move-shared-ballot", "two runs get the same ballot", []edit{
+			{step, `s.Ballot > r.Ballot:`, `s.Ballot >= r.Ballot:`},
 		}, orders},
 		{"move-oldest-plan", "a run believes the first server that has a plan", []edit{
-			{decide, `p.newer(d.stored)`, `d.stored.Turn == 0`},
+			{decide, `p.newer(d.stored)`, `d.stored.Ballot == 0`},
 		}, orders},
 		{"move-own-cluster", "a member without data may create a cluster", []edit{
 			{step, `return t.on.Enrol(p.Origin)`, `return nil`},
@@ -38,11 +38,11 @@ func init() {
 			{serve, `r.Opening == Waits || r.Opening == Ended`, `r.Opening != Opened`},
 		}, orders},
 		{"move-abandons-writes", "coord serves again, although ZooKeeper may have acknowledged a write", []edit{
-			{serve, `if d.mayAbandon() && d.do(StopZooKeeper, d.up) {`, `if d.do(StopZooKeeper, d.up) {`},
+			{serve, `next != nil && d.mayAbandon() {`, `next != nil {`},
 			{serve, `if d.mayAbandon() && d.isMajority(unused) {`, `if d.isMajority(unused | d.frozen(ZooKeeper)) {`},
 		}, orders},
 		{"move-retires-early", "coord's data is moved away before ZooKeeper has it", []edit{
-			{serve, `d.doAfter(GiveFiles, newest, Export, d.up)`, `_ = d.do(Retire, d.up&^newest) || d.doAfter(GiveFiles, newest, Export, d.up)`},
+			{serve, `d.doAfter(GiveFiles, newest, Export, d.up)`, `cmp.Or(d.do(Retire, d.up&^newest), d.doAfter(GiveFiles, newest, Export, d.up))`},
 		}, orders},
 		{"move-circle", "the advice for a standby that has ended is to repeat the command", []edit{
 			{goals, `Next: Back, Or: "then begin again: $0 standby"}`, `Next: d.Command}`},
@@ -50,6 +50,15 @@ func init() {
 		{"move-earlier-volume", "a volume of an earlier move counts as current", []edit{
 			{dir + "/state.go", `r.Origin != p.Origin`, `false`},
 		}, dir + ":TestVolumeOfAnEarlierMove"},
+		{"move-trusts-export", "the way back goes on although the export has left ZooKeeper's old files", []edit{
+			{"internal/cluster/zkmove/host/export.go", `op.Zxid(c.First) < want`, `want == 0`},
+		}, "internal/cluster/zkmove/host:TestExportLooksForItsFiles"},
+		{"move-coord-is-zookeeper", "coord at the client port counts as a single ZooKeeper", []edit{
+			{"internal/cluster/zkmove/running.go", `return !isCoord(at.String())`, `return true`},
+		}, "internal/cluster/zkmove:TestStandaloneVoterIsNotCoord"},
+		{"move-keeps-standby-backup", "the standby's backup stays the newest one after the cut-over", []edit{
+			{"internal/cluster/backup/schedule.go", `s.valid.Standby && !v.IsStandby()`, `false`},
+		}, "internal/cluster/backup:TestBackupFollowsCutOver"},
 		{"move-import-ignores-fence", "an import reads fenced files", []edit{
 			{"internal/cluster/zkmove/files.go", `case !j.IgnoreFence:`, `case false:`},
 		}, "internal/cluster/zkmove:TestImportRefusesAFence"},

@@ -17,7 +17,7 @@ var moveBugs = []bug{
 		{"internal/cluster/backup/restore.go", `m.RebaseWithSessions(floor)`, `m.Rebase(floor)`},
 	}, "internal/cluster/backup"},
 	{"export-old-zxid", "ZooKeeper starts from an export below the zxids that clients have seen", []edit{
-		{"internal/cluster/zkmove/export.go", `m.Zxid() + 1<<32`, `m.Zxid() >> 32 << 32`},
+		{"internal/cluster/zkmove/export.go", `state + 1<<32`, `state >> 32 << 32`},
 	}, "internal/cluster/zkmove"},
 	{"move-minority", "a move trusts the files of a minority", []edit{
 		{"internal/cluster/zkmove/newest.go", `len(whole) < best.Needed &&`, `len(whole) < best.Needed-1 &&`},

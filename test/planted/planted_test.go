@@ -52,6 +52,17 @@ func (b *bug) plant() (map[string]string, error) {
 	return files, nil
 }
 
+// listedIn returns the file that has the bug's entry.
+func (b bug) listedIn() string {
+	files, _ := filepath.Glob("*_test.go")
+	for _, file := range files {
+		if text, _ := os.ReadFile(file); strings.Contains(string(text), `{"`+b.name+`",`) {
+			return file
+		}
+	}
+	return "*_test.go"
+}
+
 // All bugs in the list can be added to the current code.
 func TestList(t *testing.T) {
 	seen := map[string]bool{}
@@ -68,8 +79,8 @@ func TestList(t *testing.T) {
 		}
 		if _, err := b.plant(); err != nil {
 			t.Errorf("%s can't be planted any more: %v\n"+
-				"Change its entry in test/planted/bugs_test.go so that it has this effect again: %s.\n"+
-				"Then check that a test catches it: go test -tags planted ./test/planted -run TestCaught/%s", b.name, err, b.does, b.name)
+				"If its code is gone, delete its entry in test/planted/%s. Otherwise change the entry so that it has this effect again: %s.\n"+
+				"Then check that a test catches it: go test -tags planted ./test/planted -run TestCaught/%s", b.name, err, b.listedIn(), b.does, b.name)
 		}
 	}
 	for _, name := range sampled {

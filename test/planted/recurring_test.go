@@ -16,7 +16,7 @@ func init() {
 			{"fsm/accounts.go", ` && m.stateVersion >= stateversion.TokenLifetimes`, ``},
 		}, "fsm"},
 		{"open-backup-stays-newest", "no backup follows the first rule", []edit{
-			{"internal/cluster/backup/schedule.go", `err == nil && s.valid.Open && `, `err != nil && `},
+			{"internal/cluster/backup/schedule.go", `s.valid.Open && v.Access().HasRules()`, `false`},
 		}, "internal/cluster/backup"},
 	}...)
 }

@@ -8,10 +8,10 @@ func init() {
 	)
 	bugs = append(bugs, []bug{
 		{"turn-asking-unseen", "two members that ask at the same moment may both stop", []edit{
-			{rule, `passing = r.Objection(x.Name)`, ``},
+			{rule, `passing = r.objection(x.Name)`, ``},
 		}, orders},
 		{"turn-yes-unseen", "a second member may stop before the first one has", []edit{
-			{rule, `cmp.Or(r.Claim.obstacle(name), r.unsettled(name),`, `cmp.Or(r.unsettled(name),`},
+			{rule, `cmp.Or(r.Permit.obstacle(name), r.unsettled(name),`, `cmp.Or(r.unsettled(name),`},
 		}, orders},
 		{"turn-silence-consents", "a voter that doesn't respond counts as ready", []edit{
 			{rule, `lasting = cmp.Or(lasting, Obstacle{Cause: Unavailable, Member: x.Name, Detail: "doesn't respond"})`, ``},
@@ -38,7 +38,7 @@ func init() {
 			{rule, `Outage: !f.Self.isMajority(len(f.Self.Voters) - 1)`, `Outage: false`},
 		}, orders},
 		{"turn-leader-counts-holder", "the leader counts on a member that has a yes", []edit{
-			{facts, `case n.Claim != Unclaimed:`, `case false:`},
+			{facts, `case n.Permit != Unclaimed:`, `case false:`},
 		}, orders},
 		{"turn-leader-counts-learner", "the leader counts on a learner that may be getting a yes", []edit{
 			{facts, `case !n.Current, n.Learner:`, `case !n.Current:`},

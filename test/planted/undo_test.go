@@ -27,6 +27,9 @@ func init() {
 		{"undo-evicts-itself", "the records of an undo push its deletion out of the journal", []edit{
 			{"internal/cluster/journal/lane.go", `limit *= 2`, ``},
 		}, "internal/front/undo:TestDeletionThatFillsJournal"},
+		{"undo-route-not-stretched", "the route of an undo doesn't let the journal grow", []edit{
+			{"api/undo.go", `end := j.Stretch()`, `end := func() {}`},
+		}, "api:TestUndoLargerThanFreeJournal"},
 		{"undo-period-unlinked", "a job runs again in the period that has come back", []edit{
 			{"internal/recipe/once/restore.go", `s.record.Token = token`, `_ = token`},
 		}, "internal/front/undo:TestSeeds/once"},

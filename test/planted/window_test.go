@@ -4,10 +4,10 @@ package planted
 func init() {
 	bugs = append(bugs, []bug{
 		{"old-peer-takes-part", "a member sends frames to one that is too old to decode them", []edit{
-			{"internal/cluster/replica/core/frames.go", `if !c.contacts.of(to).tooOld {`, `if true {`},
+			{"internal/cluster/replica/core/frames.go", `if !c.contacts.of(to).tooOld && `, `if `},
 		}, "internal/cluster/replica/core"},
-		{"proxy-means-old-member", "a client takes a proxy's 404 for a member that is too old", []edit{
-			{"coord/release.go", ` || !fromMember(resp.Header)`, ``},
+		{"proxy-means-old-member", "a client takes a proxy's response for that of a member that is too old", []edit{
+			{"coord/release.go", `member == "" || `, ``},
 		}, "coord"},
 		{"old-member-write-hidden", "a write that has taken effect at an old member is reported as refused", []edit{
 			{"coord/request.go", `case noEffect:`, `case noEffect || true:`},

@@ -13,6 +13,9 @@ import (
 
 var errBroken = errors.New("the connection broke")
 
+// Queued is false, because the simulator has one goroutine.
+func (l *process) Queued() bool { return false }
+
 // SendSnapshot sends the current checkpoint to another member, and returns the result.
 func (l *process) SendSnapshot(_ context.Context, m replica.Message) error {
 	to := l.w.memberOf(m.To)

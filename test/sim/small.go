@@ -194,7 +194,7 @@ func (s *conn) countDown() {
 	}
 	ctx, cancel := s.waitContext()
 	defer cancel()
-	if s.waited(l.Wait(ctx)) {
+	if _, err := l.Wait(ctx); s.waited(err) {
 		s.w.count.Opened++
 		s.w.history.Small.Openings = append(s.w.history.Small.Openings, check.Opening{Latch: barrier.LatchesDir + "/" + name, Zxid: s.seen})
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 // LastRelease is the version of the newest release.
-const LastRelease = "0.5"
+const LastRelease = "0.6"
 
 var commits = map[string]string{
 	"0.1": "220fabb77605012db006b3c324d0bd2a70e0004d",
@@ -26,12 +26,13 @@ var commits = map[string]string{
 	"0.3": "9807bec036d0115439af3450f52a93943f864377",
 	"0.4": "72f6b1ccebb38c5128fb016212f6912b179618bb",
 	"0.5": "815046306f60afac737f83229d5a234f1130fe5b",
+	"0.6": "2cabe2e94c8eb992d6d285d8129e8133b3deaa86",
 }
 
 // ReleaseCommit returns the hash of an earlier release, or "" if there is no such release.
 func ReleaseCommit(version string) string { return commits[version] }
 
-// ErrNoCommit means that a release can't be built here.
+// ErrNoCommit means that the source of a release isn't here.
 var ErrNoCommit = errors.New("git isn't installed, or this checkout doesn't have the commit of the release")
 
 // BuildRelease builds an earlier release from the checkout in root. The path of the program must be absolute.
@@ -87,6 +88,9 @@ func buildCommit(ctx context.Context, root, commit, program string) error {
 
 // ReleaseFile returns a file of an earlier release, from the checkout in root.
 func ReleaseFile(root, version, path string) ([]byte, error) {
+	if exec.Command("git", "-C", root, "cat-file", "-e", commits[version]).Run() != nil {
+		return nil, ErrNoCommit
+	}
 	return exec.Command("git", "-C", root, "show", commits[version]+":"+path).Output()
 }
 

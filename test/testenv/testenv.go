@@ -6,6 +6,8 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
 	"runtime"
 	"strconv"
 	"strings"
@@ -21,6 +23,31 @@ func NeedPrograms(t testing.TB, names ...string) {
 			t.Skipf("the test needs %s, which isn't installed", name)
 		}
 	}
+}
+
+// NeedVersion is like NeedPrograms, but also skips the test unless a command's output matches the pattern. version names the
+// releases that do.
+func NeedVersion(t testing.TB, version, pattern string, command ...string) {
+	t.Helper()
+	NeedPrograms(t, command[0])
+	out, _ := exec.Command(command[0], command[1:]...).CombinedOutput() // another release may refuse the arguments
+	if !regexp.MustCompile(pattern).Match(out) {
+		t.Skipf("the test needs %s %s, but %q prints: %s", command[0], version, command, out)
+	}
+}
+
+// HideSettings keeps the user's variables and contexts of coord from this process and its children. Call it in TestMain, with
+// a temporary directory.
+func HideSettings(dir string) {
+	for _, v := range os.Environ() {
+		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "COORD_") {
+			os.Unsetenv(name)
+		}
+	}
+	if config, err := os.UserConfigDir(); err == nil && os.Getenv("GOENV") == "" {
+		os.Setenv("GOENV", filepath.Join(config, "go", "env")) // go commands keep their settings, such as a module proxy
+	}
+	os.Setenv("XDG_CONFIG_HOME", dir)
 }
 
 // NeedLinux skips the test on other systems. feature is what only Linux has.

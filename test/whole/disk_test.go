@@ -6,6 +6,7 @@ import (
 	"errors"
 	"sort"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -77,6 +78,9 @@ func (p *process) useDisk(o vfs.Op) (fault vfs.Fault) {
 		}
 		return goesOn()
 	})
+	if fault.Err == nil && p.diskFails.Load() && o.Changes() {
+		fault.Err = syscall.EIO
+	}
 	if doom := p.doom.Load(); fault.Err == nil && doom != nil && o.Changes() && doom.after.Add(-1) == 0 {
 		return doom.strike()
 	}

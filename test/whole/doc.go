@@ -5,13 +5,18 @@
 //
 //	storm_test.go      random options and random faults, with all clients
 //	promises_test.go   one fault at a time, and what the manual promises on time
+//	faileddisk_test.go a failed disk beside kill -9, for the clients of each port
 //	rare_test.go       events that a storm seldom brings together
 //	limits_test.go     one client at a limit, and what the manual promises to it and its neighbours
 //
 // TestFull (full_test.go) is a table of clusters at their limits, which must all recover. "go test" plays a sample; -all-cells plays
 // the whole table.
 //
-// The clients are those of test/workload, the Go client's recipes (recipes_test.go, holders_test.go), and clients that stall
+// TestContract (contract_test.go) lets untidy programs and an operator compete for what can be held, and judges only what they were
+// told. It has a client for each interface (contract_http_test.go, contract_ws_test.go, contract_go_test.go); contract_things_test.go has
+// the operator.
+//
+// In the other tests, the clients are those of test/workload, the Go client's recipes (recipes_test.go, holders_test.go), and clients that stall
 // (rude_test.go). After every scenario, the cluster must recover, nothing may be left over (leftovers_test.go), and the
 // checkers of test/check judge the history.
 //

@@ -49,6 +49,8 @@ type process struct {
 	stop     context.CancelFunc // like SIGTERM
 	stopping atomic.Bool        // it may end
 	doom     atomic.Pointer[doom]
+
+	diskFails atomic.Bool // all changes fail
 }
 
 func (w *world) newMachine(n int) *machine {
@@ -119,6 +121,7 @@ func (p *process) exited(err error) {
 	case p.stopping.Load() && err == nil:
 	case p.stopping.Load() && w.crowded && errors.Is(err, context.DeadlineExceeded): // a request has outlasted drain-timeout
 	case p.doom.Load() != nil:
+	case p.diskFails.Load() && errors.Is(err, storage.ErrDisk):
 	case w.Filled.Load() && errors.Is(err, storage.ErrNoSpace): // at its start
 	default:
 		w.Violate("%v has ended with %v", p.m, err)

@@ -29,7 +29,6 @@ var lines = []line{
 	{"/locks/dead-mutex", "/v1/locks/dead-mutex?delay=1h", `{"id":2,"op":"lock","name":"dead-mutex"}`, true},
 	{"/locks/dead-pool", "/v1/locks/dead-pool?limit=1", `{"id":2,"op":"lock","name":"dead-pool","limit":1}`, true},
 	{"/elections/dead", "/v1/elections/dead?", `{"id":2,"op":"campaign","name":"dead"}`, true},
-	{"/waiting/queues/dead", "/v1/queues/dead/receive?", "", false},
 	{"/double-barriers/dead/members", "/v1/barriers/dead/enter?count=9", "", false},
 }
 

@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/coord-kv/coord/test/check"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
@@ -27,7 +28,7 @@ var (
 )
 
 func scenarios() []scenario {
-	return slices.Concat([]scenario{storm()}, promises(), rarities(), limits())
+	return slices.Concat([]scenario{storm()}, promises(), failedDisks(), rarities(), limits())
 }
 
 // stormsPerRound is how many storms a long run plays for each seed of the other scenarios, whose runs differ less.
@@ -36,13 +37,8 @@ const stormsPerRound = 12
 // TestWhole plays each scenario. The name of a subtest is the scenario and the seed.
 func TestWhole(t *testing.T) {
 	testenv.Long(t)
-	defer debug.SetGCPercent(debug.SetGCPercent(400))
-	first := *firstSeed
-	given := false
-	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "first-seed" })
-	if first == 0 || (*duration > 0 && !given) {
-		first = rand.Uint64N(1e9) // chooses the seed
-	}
+	defer collectRarely()()
+	first := chooseFirstSeed()
 	counts := map[string]int{}
 	end := time.Now().Add(*duration)
 	for n := 0; n < *seeds || !passed(end); n++ {
@@ -61,6 +57,29 @@ func TestWhole(t *testing.T) {
 			break
 		}
 	}
+	logCounts(t, counts)
+}
+
+// collectRarely trades memory for CPU time, until the returned function is called.
+func collectRarely() (restore func()) {
+	before := debug.SetGCPercent(400)
+	return func() { debug.SetGCPercent(before) }
+}
+
+// given reports whether the command line has a flag.
+func given(name string) (found bool) {
+	flag.Visit(func(f *flag.Flag) { found = found || f.Name == name })
+	return found
+}
+
+func chooseFirstSeed() uint64 {
+	if *firstSeed == 0 || (*duration > 0 && !given("first-seed")) {
+		return rand.Uint64N(1e9) // chooses the seed
+	}
+	return *firstSeed
+}
+
+func logCounts(t *testing.T, counts map[string]int) {
 	var covered []string
 	for _, what := range slices.Sorted(maps.Keys(counts)) {
 		covered = append(covered, fmt.Sprint(what, ": ", counts[what]))
@@ -78,6 +97,10 @@ func run(t *testing.T, s scenario, seed uint64, counts map[string]int) {
 	})
 	if err != nil {
 		t.Fatal(err)
+	}
+	if w.trustsLog {
+		w.History = check.History{Recovery: w.History.Recovery}
+		w.Backups = nil
 	}
 	violations, judged := w.Judge()
 	counts["runs"]++
@@ -100,8 +123,8 @@ func run(t *testing.T, s scenario, seed uint64, counts map[string]int) {
 	if err != nil {
 		t.Errorf("couldn't save the history: %v", err)
 	}
-	t.Logf("%s\nthe history and the members' logs are in %s\nplay it again: go test ./test/whole -run 'TestWhole/^%s$/^%d$' -first-seed %d -count 20",
-		w.Setup, dir, strings.ReplaceAll(s.name, "/", "$/^"), seed, seed)
+	t.Logf("%s\nthe history and the members' logs are in %s\nplay it again: go test ./test/whole -run '^%s$' -first-seed %d -count 20",
+		w.Setup, dir, strings.ReplaceAll(t.Name(), "/", "$/^"), seed)
 }
 
 // save writes the history as the torture test does, which can therefore judge it again and draw its report.

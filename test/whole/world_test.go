@@ -8,8 +8,10 @@ import (
 	"net"
 	"slices"
 	"sort"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/coord-kv/coord/coord"
@@ -38,6 +40,7 @@ type world struct {
 	backlogQuota    int      // nodes that the queue of startBacklog may have; 0 for no quota
 	syncTime        time.Duration
 	crowded         bool // some clients share an address, are slow, or stall
+	trustsLog       bool // the checkers don't replay the log, which takes a third of a short run
 
 	members   []*machine
 	proxy     *host // an address that clients share
@@ -46,6 +49,8 @@ type world struct {
 	agenda    []appointment // by time
 	cleanUp   []func()      // ends the clients of the scenario
 	hosts     atomic.Int32  // number of addresses of clients
+
+	onlyMember atomic.Pointer[machine] // if it is set, the others refuse new connections of the workload's clients
 
 	mu     sync.Mutex
 	counts map[string]int
@@ -149,7 +154,13 @@ func (w *world) newDialer() workload.Dialer {
 	case w.crowded && n == 2:
 		return w.dialerAt(w.remote)
 	}
-	return w.dialerAt(w.newHost())
+	dial := w.dialerAt(w.newHost())
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if m := w.onlyMember.Load(); m != nil && !strings.HasPrefix(addr, m.IP+":") {
+			return nil, syscall.ECONNREFUSED
+		}
+		return dial(ctx, network, addr)
+	}
 }
 
 // client returns a Go client, which lasts until the cluster has recovered.

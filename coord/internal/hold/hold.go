@@ -9,6 +9,7 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -42,8 +43,9 @@ func (h *Hold) Release(ctx context.Context, release func(context.Context) error)
 	if lost == context.Canceled {
 		return background.Finish(ctx, h.s.Conn(), release)
 	}
-	if h.s.Context().Err() == nil && !errors.Is(lost, &op.Error{Code: op.NotHolder}) {
-		// Only the watch has failed, so the session may still have it.
+	gone := errors.Is(lost, &op.Error{Code: op.NotHolder}) && !errors.Is(lost, lock.ErrHandover)
+	if h.s.Context().Err() == nil && !gone {
+		// A successor waits for the release, or only the watch has failed.
 		recipe.CleanupFailed(h.s.Conn(), background.Finish(ctx, h.s.Conn(), release))
 	}
 	return lost

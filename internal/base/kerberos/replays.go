@@ -45,7 +45,7 @@ func (r *Replays) add(client Principal, authenticator []byte, now time.Time) *Er
 	case inNew || inOld:
 		return fail(Replay, "the login of %q repeats an earlier one", client)
 	case r.counts[name] >= generationSize-len(r.new): // a client may have as much as is free, so that it can't shut out the others
-		return fail(Busy, "%q has logged in %d times within %v, which is its share of the replay cache", client, r.counts[name], generationTime)
+		return fail(Busy, "%q has logged in %d times within %v, which is the limit of the replay cache for one client", client, r.counts[name], generationTime)
 	}
 	r.new[id] = struct{}{}
 	r.counts[name]++

@@ -29,10 +29,19 @@ func Lowest() Limit {
 	return l
 }
 
-// Enforced returns the limit at which the system ends the process. It is read only once.
-var Enforced = sync.OnceValue(func() Limit {
-	return least(source{"machine", memlimit.FromSystem}, source{"container", memlimit.FromCgroup}, source{"ulimit -d", dataLimit})
-})
+// Enforced returns the first result of EnforcedNow, so that all limits of the process rest on the same value.
+var Enforced = sync.OnceValue(EnforcedNow)
+
+// EnforcedNow reads the limit at which the system ends the process, or throttles it.
+func EnforcedNow() Limit {
+	return least(source{"machine", memlimit.FromSystem}, source{container, memlimit.FromCgroup}, source{throttled, highLimit})
+}
+
+// The sources that are limits of a control group.
+const (
+	container = "container"
+	throttled = "memory.high"
+)
 
 type source struct {
 	name string

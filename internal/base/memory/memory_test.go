@@ -2,6 +2,7 @@ package memory
 
 import (
 	"errors"
+	"io/fs"
 	"math"
 	"runtime/debug"
 	"testing"
@@ -48,6 +49,34 @@ func TestLeast(t *testing.T) {
 		got := least(test.sources...)
 		if got.Bytes != test.want.Bytes || got.Source != test.want.Source || !errors.Is(got.Err, test.want.Err) {
 			t.Errorf("least = %+v, want %+v", got, test.want)
+		}
+	}
+}
+
+func TestLowestHigh(t *testing.T) {
+	for _, test := range []struct {
+		groups, root, slice, unit string
+		want                      uint64
+	}{
+		{"0::/a.slice/b.service\n", "", "max\n", "512\n", 512},
+		{"4:cpu:/\n0::/a.slice/b.service\n", "", "256\n", "512\n", 256},
+		{"0::/a.slice/b.service\n", "", "max\n", "max\n", 0},
+		{"0::/\n", "128\n", "", "", 128},
+		{"10:memory:/a.slice\n", "128\n", "256\n", "", 0},
+		{"", "", "", "", 0},
+	} {
+		files := map[string]string{
+			"/proc/self/cgroup": test.groups, "/sys/fs/cgroup/memory.high": test.root, "/sys/fs/cgroup/a.slice/memory.high": test.slice,
+			"/sys/fs/cgroup/a.slice/b.service/memory.high": test.unit,
+		}
+		got, err := lowestHigh(func(name string) ([]byte, error) {
+			if files[name] == "" {
+				return nil, fs.ErrNotExist
+			}
+			return []byte(files[name]), nil
+		})
+		if got != test.want || err != nil {
+			t.Errorf("%+v: got %d, %v", test, got, err)
 		}
 	}
 }

@@ -1,10 +1,16 @@
 package memory
 
-import "syscall"
+import (
+	"math"
+	"syscall"
+)
 
-// dataLimit returns the limit of writable memory, which systemd calls LimitDATA.
-func dataLimit() (uint64, error) {
+// MappingLimit returns the limit of "ulimit -d", or math.MaxInt64. It isn't part of Enforced: it counts all writable mappings, and
+// Go never unmaps the memory that it has returned to the system.
+func MappingLimit() int64 {
 	var l syscall.Rlimit
-	err := syscall.Getrlimit(syscall.RLIMIT_DATA, &l)
-	return l.Cur, err
+	if syscall.Getrlimit(syscall.RLIMIT_DATA, &l) != nil { // only for invalid arguments
+		return math.MaxInt64
+	}
+	return int64(min(l.Cur, math.MaxInt64))
 }

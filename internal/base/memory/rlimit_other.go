@@ -2,5 +2,7 @@
 
 package memory
 
-// dataLimit returns no limit. Other systems have none, or don't apply it to the memory that Go maps.
-func dataLimit() (uint64, error) { return 0, nil }
+import "math"
+
+// MappingLimit returns no limit. Other systems have no "ulimit -d", or don't apply it to the memory that Go maps.
+func MappingLimit() int64 { return math.MaxInt64 }

@@ -13,7 +13,7 @@ import (
 // a part of what the budget leaves to the system. The result is 0 if there is no container, or its buffers aren't counted.
 func ExcessSockets() int64 {
 	limit := Enforced()
-	if limit.Source != "container" {
+	if limit.Source != container && limit.Source != throttled {
 		return 0
 	}
 	// In the background, because the kernel may take milliseconds to add up its statistics, and requests are waiting.

@@ -1,9 +1,8 @@
 // Package userfile reads files written by users, as they are saved by editors, by other programs and on Windows.
 //
 // Guarantees: the result is what the author of the file sees in it, or an [Error] with the line and the cause. This
-// includes files with byte-order marks, UTF-16, Windows line ends, comments and trailing commas in JSON, several YAML
-// documents, and .env files. A file without any value is an error, because it may come from a failed template or a full
-// disk. An explicit {} is a value.
+// includes files with byte-order marks, UTF-16 and Windows line ends. Package datafile parses such texts, and has the tests of
+// both. This package imports only the standard library, because the Go client links it.
 //
 // Limitations: text in a legacy code page is rejected; the package doesn't guess the encoding. Don't use it for data
 // that must be stored unchanged.
@@ -12,7 +11,6 @@ package userfile
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"strings"
 	"unicode/utf16"
@@ -37,9 +35,6 @@ func errorAt(line int, format string, args ...any) error {
 	return &Error{line, fmt.Sprintf(format, args...)}
 }
 
-// ErrEmpty is the error if a file has no values.
-var ErrEmpty = errors.New("it has no values; if that is intended, write {}")
-
 // Text returns a text file as UTF-8, without byte-order marks and with \n as line ends.
 func Text(raw []byte) (string, error) {
 	text, err := decode(raw)
@@ -47,7 +42,7 @@ func Text(raw []byte) (string, error) {
 		return "", err
 	}
 	if at := strings.IndexByte(text, 0); at >= 0 {
-		return "", errorAt(lineAt(text, at), "there is a zero byte; is it a text file?")
+		return "", errorAt(LineAt(text, at), "there is a zero byte; is it a text file?")
 	}
 	if strings.Contains(text, "\r") {
 		text = strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n")
@@ -83,7 +78,7 @@ func decode(raw []byte) (string, error) {
 				break
 			}
 		}
-		return "", errorAt(lineAt(text, at), "it is not UTF-8 (byte 0x%02X); save the file as UTF-8", text[at])
+		return "", errorAt(LineAt(text, at), "it is not UTF-8 (byte 0x%02X); save the file as UTF-8", text[at])
 	}
 	return text, nil
 }
@@ -111,8 +106,8 @@ func fromUTF16(raw []byte, order binary.ByteOrder) (string, error) {
 	return b.String(), nil
 }
 
-// lineAt returns the line of a position in a text with any line ends.
-func lineAt(text string, at int) int {
+// LineAt returns the line of a position in a text with any line ends.
+func LineAt(text string, at int) int {
 	before := text[:at]
 	if !strings.Contains(before, "\n") {
 		return 1 + strings.Count(before, "\r")

@@ -31,7 +31,7 @@ func TestEndHungProcess(t *testing.T) {
 		return
 	}
 	testenv.NeedProcesses(t)
-	socket := filepath.Join(t.TempDir(), "s")
+	socket := filepath.Join(testenv.SocketDir(t), "s")
 	var log strings.Builder
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestEndHungProcess$")
 	child.Env, child.Stderr = append(os.Environ(), variable+"="+socket), &log

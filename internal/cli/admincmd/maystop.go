@@ -16,7 +16,6 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/turn"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/health"
-	"github.com/coord-kv/coord/op"
 )
 
 const (
@@ -35,13 +34,13 @@ func mayStop(g *command.Globals) *cobra.Command {
 and its files have all its data. If the stop may make the cluster unavailable, as with one or two voters, the answer
 says so. The command stops nothing.
 
-After a yes, the other voters and changes of the members wait until this member is back, or has gone on running for
-5 minutes. So you can run the command on all machines at once.
+Once a member has permission, the other voters and changes of the members wait until it is back, or has gone on
+running for 5 minutes. So you can run the command on all machines at once.
 
 A voter waits until all other voters are ready. A learner doesn't. A member that hasn't been ready for 15 seconds
-waits only while another one has the turn, or the majority needs its vote. Other warnings don't delay a stop.
+waits only while another one has permission, or the majority needs its vote. Other warnings don't delay a stop.
 
---force turns a no into a yes, and prints what it has overridden. It also releases a hook that waits at this member.
+--force permits the stop in any case, and prints what it has overridden. It also releases a hook that waits there.
 
 --pre-stop is for the hook of a pod, which stops in any case. The command then takes at least 5 seconds, in which
 Services drop the pod. It doesn't wait for faults that a new pod can repair. It also succeeds once most voters, and
@@ -77,10 +76,9 @@ func awaitTurn(ctx context.Context, a *command.Invocation, ask health.StopReques
 	if ask.PreStop {
 		wakeup.Sleep(ctx, serviceDelay)
 	}
-	asker := stopAsker{a: a, request: ask}
 	var last *health.StopVerdict
 	for responded := time.Now(); ; {
-		v, err := asker.ask(ctx)
+		v, err := askToStop(ctx, a, ask)
 		switch {
 		case err == nil && v.MayStop:
 			return v, nil
@@ -102,25 +100,25 @@ func awaitTurn(ctx context.Context, a *command.Invocation, ask health.StopReques
 				return nil, adminFailed(err, listMembersCommand, "ask whether the member may stop")
 			}
 			return last, &command.Error{
-				Code: command.ExitConflict, Err: fmt.Errorf("%s may not stop yet", last.Member), Why: command.OneLine(last.Reason), Next: afterNo(last),
+				Code: command.ExitConflict, Err: fmt.Errorf("%s may not stop yet", last.Member), Why: command.OneLine(last.Reason), Next: afterRefusal(last),
 			}
 		}
 		wakeup.Sleep(ctx, stopPoll/2+rand.N(stopPoll))
 	}
 }
 
-// afterNo returns the next step after a no.
-func afterNo(v *health.StopVerdict) string {
+// afterRefusal returns the next step after a refusal.
+func afterRefusal(v *health.StopVerdict) string {
 	switch turn.Cause(v.Cause) {
 	case turn.LostFiles:
 		return "move the data directory back if it was moved, or else save the data with coord backup and see coord doctor; " +
-			"--force overrides this no, and can lose data"
+			"--force overrides this refusal, and can lose data"
 	case turn.Taken:
-		return "restart the member that has the turn, or wait for the turn to end; --force overrides this no, and can cost the majority"
+		return "restart the member that has the turn, or wait for the turn to end; --force overrides this refusal, and can cost the majority"
 	case turn.NextStart:
-		return "repair that, and ask again; --force overrides this no"
+		return "repair that, and ask again; --force overrides this refusal"
 	}
-	return "see coord status, and ask again; --force overrides this no, and can cost the majority"
+	return "see coord status, and ask again; --force overrides this refusal, and can cost the majority"
 }
 
 // mayPass reports whether an error can come from a healthy member that is busy.
@@ -129,38 +127,8 @@ func mayPass(err error) bool {
 	return f == endpoint.Timeout || f == endpoint.Limit
 }
 
-// stopAsker asks one member. It stands in for a member of release 0.5, whose route has no parameters.
-type stopAsker struct {
-	a       *command.Invocation
-	request health.StopRequest
-
-	legacy bool      // the member has refused the parameters
-	needed time.Time // with legacy: when a voter last wanted to stay
-}
-
-func (s *stopAsker) ask(ctx context.Context) (*health.StopVerdict, error) {
-	if !s.legacy {
-		v, err := s.send(ctx, s.request)
-		if !errors.Is(err, &op.Error{Code: op.UnknownField}) {
-			return v, err
-		}
-		s.legacy, s.needed = true, time.Now()
-	}
-	v, err := s.send(ctx, health.StopRequest{})
-	switch {
-	case err != nil, v.MayStop:
-	case s.request.Force:
-		v = &health.StopVerdict{Member: v.Member, MayStop: true, Outage: true, Cause: string(turn.Forced), Reason: "forced, although " + v.Reason}
-	case !v.AllStopping:
-		s.needed = time.Now()
-	case time.Since(s.needed) >= turn.ShutdownAfter:
-		v = new((&turn.Verdict{Cause: turn.Shutdown, Outage: true}).Export(v.Member))
-	}
-	return v, err
-}
-
-func (s *stopAsker) send(ctx context.Context, request health.StopRequest) (*health.StopVerdict, error) {
+func askToStop(ctx context.Context, a *command.Invocation, ask health.StopRequest) (*health.StopVerdict, error) {
 	ctx, cancel := context.WithTimeout(ctx, oneLook)
 	defer cancel()
-	return command.AskMember(ctx, s.a.Globals, s.a.Endpoints[0], spec.MayStopWith, &request)
+	return command.AskMember(ctx, a.Globals, a.Endpoints[0], spec.MayStopWith, &ask)
 }

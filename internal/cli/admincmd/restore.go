@@ -142,6 +142,9 @@ much memory as a member, but no cluster. "-" is standard input. The exit code is
 		Args: backupArgs(0),
 		RunE: g.AsksForever(func(_ context.Context, a *command.Invocation, args []string) error {
 			m, info, err := loadBackup(g, a.Cmd, args[0])
+			if err == nil {
+				err = info.CheckRestorable()
+			}
 			switch {
 			case err != nil:
 				return backupError(a.Cmd, "verify the backup", err)

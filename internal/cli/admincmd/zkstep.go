@@ -134,7 +134,7 @@ func (f *stepFlags) take(ctx context.Context, a *command.Invocation, word string
 			return command.TLSFilesError(command.ExitUsage, err)
 		}
 	}
-	if step.Action.NeedsTurn() {
+	if step.Action.NeedsBallot() {
 		signal.Ignore(syscall.SIGHUP) // a step that has begun ends, also without its connection
 	}
 	f.In, f.Out = a.Cmd.InOrStdin(), a.IO.Out

@@ -57,8 +57,8 @@ the command uses the newest, and never writes to them.
 SOURCE can also be the addresses of a running ensemble, each HOST:PORT. Nothing may write to it meanwhile. Sessions and
 ephemeral nodes are left out, and containers and TTL nodes become persistent.
 
---check writes nothing, and works while ZooKeeper runs. The exit code is 1 if coord can't hold the data, or if
-the member of --member-config lacks an address or a kind of login that ZooKeeper's clients use.`,
+--check leaves no file, and works while ZooKeeper runs. The exit code is 1 if coord can't hold the data, if BACKUP can't be
+written, or if the member of --member-config lacks an address or a kind of login that ZooKeeper's clients use.`,
 		Example: `  coord zookeeper import --check /etc/zookeeper/conf/zoo.cfg --member-config /etc/coord.yaml
   coord zookeeper import zk1/data zk2/data zk3/data zookeeper.backup
   coord zookeeper import zk1:2181,zk2:2181 zookeeper.backup --digest-file super.txt`,
@@ -133,10 +133,13 @@ func (f *importFlags) run(ctx context.Context, a *command.Invocation, args []str
 			_, err := backup.WriteImported(backup.Interruptible{Context: ctx, To: w}, m.View(), time.Now())
 			return err
 		}
-		if f.Running {
-			err = write(io.Discard) // so that the time is that of an import
-		} else {
+		switch {
+		case !f.Running:
 			_, err = backup.Save(file, write)
+		case file == "":
+			err = write(io.Discard) // so that the time is that of an import
+		default:
+			err = backup.Try(file, write)
 		}
 	}
 	if report == nil {

@@ -12,7 +12,8 @@
 //   - The program runs in its own process group, without a shell, with the caller's standard input and outputs. Between
 //     it and this process is a supervisor: a second process of this binary.
 //   - After Start, the signals SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2 that this process receives are
-//     sent to the group instead. Signals that were ignored when this process started (nohup) remain ignored in both.
+//     sent to the group instead, except for Reload. Signals that were ignored when this process started (nohup) remain
+//     ignored in both.
 //   - When Wait returns, no process of the program is running. Processes that are left when the program exits are sent
 //     SIGTERM, and SIGKILL after the grace period. On Linux, daemons (processes with their own session) are left alone.
 //   - All processes that the program has started, on Linux including daemons, end after Stop, at the deadline, and
@@ -76,6 +77,9 @@ type Command struct {
 
 	Grace time.Duration // time between SIGTERM and SIGKILL for processes left by the program; 0 is DefaultGrace
 	Drain time.Duration // delay between the first SIGINT or SIGTERM that this process receives and forwarding it
+
+	// Reload is a signal that only the program gets, and not its group, because it would end subprocesses. It may be 0.
+	Reload syscall.Signal
 
 	// Drained, if not nil, is called instead of forwarding that signal: after Drain, or at a second signal. It needs a Drain above 0.
 	Drained func(*Process)

@@ -286,3 +286,27 @@ func TestParentKilled(t *testing.T) {
 	parent.Wait()
 	waitFor(t, "the program has ended", func() bool { return !testenv.Alive(pid) }) // its files are closed before it ends
 }
+
+// The signal of a reload reaches only the program, also if it is forwarded.
+func TestReload(t *testing.T) {
+	p := run(t, child.Command{Reload: syscall.SIGUSR1}, `
+sleep 1000 &
+trap "echo reloaded" USR1
+trap 'kill $!; wait $!; exit $?' USR2
+echo $$
+while :; do sleep 0.01; done`)
+	program := p.pid()
+	if p.Unprepared(syscall.SIGUSR1) {
+		t.Error("the program's handler isn't found")
+	}
+	for _, send := range []func(){func() { p.Signal(syscall.SIGUSR1) }, func() { syscall.Kill(os.Getpid(), syscall.SIGUSR1) }} {
+		send()
+		if got := p.line(); got != "reloaded" {
+			t.Errorf("the program says %q", got)
+		}
+	}
+	syscall.Kill(program, syscall.SIGUSR2)
+	if r := p.Wait(); r.Code != child.Signalled+int(syscall.SIGTERM) {
+		t.Errorf("the subprocess has ended with %d; want it to run until SIGTERM", r.Code)
+	}
+}

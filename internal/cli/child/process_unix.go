@@ -10,6 +10,8 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -57,7 +59,7 @@ func Start(c Command) (*Process, error) {
 	if err == nil {
 		err = p.startProgram(&plan{
 			Path: program.Path, Args: bytesOf(program.Args), Env: bytesOf(program.Environ()), Terminal: p.terminal != nil, Together: together, Grace: c.Grace,
-			Until: until, Reserve: c.Reserve, SecretName: c.SecretName, Secret: c.Secret,
+			Until: until, Reserve: c.Reserve, Reload: c.Reload, SecretName: c.SecretName, Secret: c.Secret,
 		})
 	}
 	if err != nil {
@@ -213,8 +215,24 @@ func (p *Process) order(o order) {
 	p.out.Encode(o) // fails only if the supervisor has ended
 }
 
-// Signal sends a signal to the program's process group.
+// Signal sends a signal to the program's process group, or the Reload signal to the program.
 func (p *Process) Signal(s syscall.Signal) { p.order(order{Signal: s}) }
+
+// Unprepared reports whether the program neither catches nor blocks a signal. It is false if the system doesn't show that.
+func (p *Process) Unprepared(s syscall.Signal) (unprepared bool) {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.pid))
+	for line := range strings.Lines(string(status)) {
+		name, mask, _ := strings.Cut(line, ":")
+		if name != "SigCgt" && name != "SigBlk" {
+			continue
+		}
+		if bits, err := strconv.ParseUint(strings.TrimSpace(mask), 16, 64); err != nil || bits&(1<<(s-1)) != 0 {
+			return false
+		}
+		unprepared = true
+	}
+	return unprepared
+}
 
 // SetDeadline replaces the deadline of the Command.
 func (p *Process) SetDeadline(t time.Time) { p.order(order{Until: byClock(t)}) }

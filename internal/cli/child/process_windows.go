@@ -163,6 +163,9 @@ func (p *Process) Signal(syscall.Signal) {
 	})
 }
 
+// Unprepared is false, because Windows has no signals.
+func (p *Process) Unprepared(syscall.Signal) bool { return false }
+
 // SetDeadline replaces the deadline of the Command.
 func (p *Process) SetDeadline(t time.Time) {
 	p.mu.Lock()

@@ -30,6 +30,7 @@ type plan struct {
 	Grace     time.Duration
 	Until     time.Duration // deadline by clock, or 0
 	Reserve   time.Duration
+	Reload    syscall.Signal
 
 	SecretName string // environment variable with the name of the secret's file; empty without a secret
 	Secret     []byte
@@ -78,6 +79,7 @@ type supervisor struct {
 	grace   time.Duration
 	until   time.Duration // when the program must have ended, or 0
 	reserve time.Duration // part of that time between SIGTERM and SIGKILL
+	reload  syscall.Signal
 
 	why    endReason
 	ends   bool          // the program was told to end, or has ended
@@ -99,7 +101,7 @@ func supervise(control *os.File) {
 			signal.Notify(make(chan os.Signal, 1), s)
 		}
 	}
-	s := &supervisor{grace: p.Grace, until: p.Until, reserve: p.Reserve}
+	s := &supervisor{grace: p.Grace, until: p.Until, reserve: p.Reserve, reload: p.Reload}
 	r := s.start(&p)
 	out.Encode(&r)
 	if r.Pid == 0 {
@@ -254,6 +256,10 @@ func (s *supervisor) run(orders <-chan order, children <-chan childState) {
 
 func (s *supervisor) handle(o order) {
 	switch {
+	case o.Signal != 0 && o.Signal == s.reload:
+		if !s.exited {
+			syscall.Kill(s.pid, o.Signal)
+		}
 	case o.Signal != 0:
 		if syscall.Kill(-s.pid, o.Signal) != nil { // the program has no group of its own
 			s.signal(s.left(), o.Signal)

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/coord-kv/coord/internal/base/datafile"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
@@ -91,7 +92,7 @@ func loadContexts() (*contexts, error) {
 }
 
 func (all *contexts) parse(name string, raw []byte) error {
-	if _, err := userfile.Document(name, raw); err != nil {
+	if _, err := datafile.Document(name, raw); err != nil {
 		return err
 	}
 	text, err := userfile.Text(raw)

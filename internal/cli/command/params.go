@@ -14,12 +14,12 @@ import (
 )
 
 // ParamFlags adds a flag for each parameter of a request, and stores the values in in. It leaves out parameters in the
-// path, and those for which the command already has a flag.
+// path, those of WebSocket, and those for which the command already has a flag.
 func ParamFlags(c *cobra.Command, in any) {
 	v, flags := reflect.ValueOf(in).Elem(), c.Flags()
 	for _, f := range spec.Fields(v.Type()) {
 		name, help := strings.ReplaceAll(f.Name, "_", "-"), f.Doc()
-		if f.Tag.Get("path") != "" || f.Name == "hold" || flags.Lookup(name) != nil {
+		if f.Tag.Get("path") != "" || f.Name == "hold" || f.Only("ws") || flags.Lookup(name) != nil {
 			continue
 		}
 		switch p := v.FieldByIndex(f.Index).Addr().Interface().(type) {

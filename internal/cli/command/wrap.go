@@ -75,6 +75,9 @@ func (w *WrapFlags) AddTo(c *cobra.Command, nameFlag, nameHelp string) {
 // TTL returns the value of --ttl.
 func (w *WrapFlags) TTL() time.Duration { return w.ttl }
 
+// Grace returns the value of --grace.
+func (w *WrapFlags) Grace() time.Duration { return w.grace }
+
 // CheckFlags returns a usage error for invalid flags.
 func (w *WrapFlags) CheckFlags(c *cobra.Command) error {
 	for name, d := range map[string]time.Duration{"wait": w.MaxWait, "grace": w.grace} {
@@ -377,7 +380,7 @@ func (w *WrapFlags) RunProgram(ctx context.Context, a *Invocation, s *coord.Sess
 	case ctx.Err() != nil:
 		release()
 		return Interrupted(ctx, "gave "+t.What+" back before anything ran")
-	case s.Context().Err() != nil:
+	case s.Context().Err() != nil, t.Ctx.Err() != nil:
 		release()
 		return tooLateToRun(t, args[0])
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
@@ -64,6 +65,9 @@ func newImport(g *command.Globals) *cobra.Command {
 		Long: `Show how a subtree differs from a file as coord export writes it, and apply the file. "-" is standard input. At a
 terminal, the command asks for confirmation unless you add -y.
 
+The file may also be the output of consul kv export, or of etcdctl get -w json. Each key becomes a node below PATH. The
+command names the keys that can't, and warns of what is lost, such as leases and flags.
+
 What the file doesn't mention stays as it is. With --prune, such nodes are deleted, and such data, access control lists
 and quotas are reset. Ephemeral nodes always stay.
 
@@ -75,7 +79,8 @@ For more, use the commands of the recipe.
 
 Exit code 2: the file is wrong or would bypass a recipe, and nothing was changed. 4: another client has changed a node
 since it was compared.`,
-		Example: "  coord import /app app.yaml --dry-run\n  coord import /app app.yaml --prune -y\n  coord export /app | coord import /copy -",
+		Example: "  coord import /app app.yaml --dry-run\n  coord import /app app.yaml --prune -y\n  coord export /app | coord import /copy -\n" +
+			"  consul kv export app/ | coord import / -\n  etcdctl get /app/ --prefix -w json | coord import / -",
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 1 {
 				return command.UsageError(c, errors.New(`expected the path of a node and a file; "-" is standard input`))
@@ -182,6 +187,12 @@ func (o *importFlags) compare(ctx context.Context, a *command.Invocation, root, 
 	}
 	a.Progress("reading %s", name)
 	file, err := treefile.Parse(name, raw)
+	if keys, ok := errors.AsType[*treefile.KeysError](err); ok {
+		return nil, &command.Error{
+			Code: command.ExitUsage, Err: fmt.Errorf("%s: %s, so nothing was changed", name, keys.Summary()), Why: strings.Join(keys.Lines(100), "\n"),
+			Next: "rename these keys, or leave them out of the export; " + manual.Ref("docs/coming-from.md") + " shows how",
+		}
+	}
 	if err != nil {
 		return nil, wrong(err)
 	}

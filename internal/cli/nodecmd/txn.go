@@ -10,8 +10,8 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/datafile"
 	"github.com/coord-kv/coord/internal/base/phrase"
-	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/manual"
 )
@@ -77,7 +77,7 @@ func readTxn(a *command.Invocation, file string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	body, err := userfile.JSON(raw)
+	body, err := datafile.JSON(raw)
 	if err != nil {
 		return nil, command.UsageError(a.Cmd, fmt.Errorf("%s: %w", name, err))
 	}

@@ -10,7 +10,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -214,7 +213,7 @@ func askUndo(ctx context.Context, a *command.Invocation, in *spec.Undo, f func(*
 	if in.Compared != 0 {
 		query.Set("compared", command.Decimal(in.Compared))
 	}
-	r := &coord.Request{Method: spec.UndoSubtree.Method, Path: spec.UndoSubtree.URL(in.Path), Query: query, Harmless: true}
+	r := &coord.Request{Method: spec.UndoSubtree.Method, Path: spec.UndoSubtree.URL(in.Path), Query: query, Harmless: in.DryRun}
 	err = a.Stream(ctx, r, "the undo of "+in.Path, func(body io.Reader) error {
 		for lines := json.NewDecoder(body); end == nil; {
 			var line spec.UndoLine
@@ -233,17 +232,6 @@ func askUndo(ctx context.Context, a *command.Invocation, in *spec.Undo, f func(*
 		return end, nil
 	case ctx.Err() != nil:
 		err = ctx.Err()
-	case lacksRoute(err):
-		return nil, &command.Error{
-			Code: command.ExitOther, Err: fmt.Errorf("couldn't undo %s", in.Path), Why: "this member runs release 0.5, and this command needs a newer one",
-			Next: "name only upgraded members in --endpoints, or use the coord command of release 0.5",
-		}
 	}
 	return nil, pastFailed(err, "undo", in.Path, in.To)
-}
-
-// lacksRoute reports whether an error is that of release 0.5 for an unknown URL. A member without a journal has the same code.
-func lacksRoute(err error) bool {
-	e, ok := errors.AsType[*op.Error](err)
-	return ok && e.Code == op.Unsupported && strings.HasPrefix(e.Detail, "there is no such resource")
 }

@@ -46,7 +46,7 @@ arguments. Its environment has:
 
   COORD_EVENT_TYPE   created, changed, deleted or acl_changed
   COORD_EVENT_PATH   the node
-  COORD_ZXID         the zxid of the event; --since continues after it
+  COORD_ZXID         the zxid of the event; --since continues after all events of its transaction
 
 If the program fails, the watch ends, and the command prints how to continue.
 

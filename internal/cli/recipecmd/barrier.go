@@ -251,7 +251,8 @@ repeated.
 			func(ctx context.Context, c *coord.Client, name string) error {
 				return barrier.NewLatch(c, name).Wait(ctx)
 			}),
-		removeNamed(g, "latch", spec.DeleteLatch, "so that it can be created again", "coord latches rm loaded"))
+		removeNamed(g, "latch", spec.DeleteLatch, "so that it can be created again", "coord latches rm loaded",
+			func(name string) []string { return []string{op.Join(algorithm.LatchesDir, name)} }))
 	return c
 }
 

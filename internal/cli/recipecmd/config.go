@@ -22,6 +22,7 @@ import (
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/manual"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
+	"github.com/coord-kv/coord/op"
 )
 
 func newConfig(g *command.Globals) *cobra.Command {
@@ -293,7 +294,7 @@ func whoami() string {
 
 func configSet(g *command.Globals) *cobra.Command {
 	o := &committing{}
-	file := ""
+	file := &valuesFile{}
 	replace := false
 	c := &cobra.Command{
 		Use:   "set APP KEY VALUE|- | APP KEY=VALUE... | APP [KEY] -f FILE",
@@ -302,9 +303,14 @@ func configSet(g *command.Globals) *cobra.Command {
 you add --replace. "-" reads a value from standard input. With KEY, -f FILE contains the exact bytes of its
 value. Without KEY, it contains several values:
 
-  YAML or JSON   a mapping. Keys of nested mappings are joined with dots, and a list is stored as JSON
-  .env           assignments like those of Docker Compose, in a file such as .env, .env.production or shop.env. Variables
-                 in values aren't replaced
+  YAML or JSON   a mapping. Keys of nested mappings are joined with dots, and a list is stored as JSON. A key without a
+                 value, or with null, gets the empty text
+  TOML           the same, in a file such as shop.toml
+  properties     as Java reads them, in a file such as application.properties. ${NAME} stays as it is
+  .env           assignments like those of Docker Compose, in a file such as .env, .env.production or shop.env. ${NAME} is
+                 replaced by an earlier variable of the file, and never by one of your environment
+
+If a file has several documents, such as the profiles of Spring, the command lists them. Choose with --document.
 
 A file without values is an error, so that a failed template can't delete everything; use {} for no values. If nothing
 changes, there is no new version.
@@ -313,6 +319,7 @@ Exit code 4: --if-version isn't the current version. Nothing was changed.`,
 		Example: `  coord config set shop limit 50 -m 'more for the holidays'
   coord config set shop limit=50 motd='open all night' --if-version 3
   coord config set shop -f shop.yaml --replace
+  coord config set shop -f application.yml --document 1,3
   coord config set shop tls.cert -f cert.pem`,
 		Args: appArgs(0, -1, ""),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
@@ -323,7 +330,7 @@ Exit code 4: --if-version isn't the current version. Nothing was changed.`,
 			return o.set(ctx, a, args[0], values, !replace)
 		}),
 	}
-	command.FileVar(c.Flags(), &file, "file", "f", "", `file with values, or with one value; "-" is standard input`)
+	file.addTo(c)
 	c.Flags().BoolVar(&replace, "replace", false, "delete all other keys")
 	o.addTo(c)
 	c.SetFlagErrorFunc(command.ValueFlagError)
@@ -460,8 +467,15 @@ Exit code 3: the version is no longer stored.`,
 			if err != nil {
 				return err
 			}
-			in := &spec.ConfigRollback{AppName: spec.AppName{App: args[0]}, Version: n, Keys: keys, ConfigAuthor: o.by(a)}
+			in := &spec.ConfigRollback{AppName: spec.AppName{App: args[0]}, Keys: keys, ConfigAuthor: o.by(a)}
 			return o.commit(ctx, a, args[0], func(w command.WriteOptions) (*spec.ConfigVersion, *coord.Answer, error) {
+				if len(args) == 1 { // the member chooses the version, so that a repetition with the same key is the same request
+					v, answer, err := coord.Ask(ctx, a.Client, spec.RollBackConfig, in, w.Header())
+					if !errors.Is(err, &coord.Error{Code: op.BadRequest}) { // members of release 0.6 need the version
+						return v, answer, err
+					}
+				}
+				in.Version = n
 				return coord.Ask(ctx, a.Client, spec.RollBackConfig, in, w.Header())
 			})
 		}),

@@ -1,36 +1,80 @@
 package recipecmd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
-	"github.com/coord-kv/coord/internal/base/userfile"
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/cli/valuefile"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
 )
 
+// valuesFile has the flags that name a file and say how to read it.
+type valuesFile struct {
+	valuefile.Options
+	name string
+}
+
+func (f *valuesFile) addTo(c *cobra.Command) {
+	command.FileVar(c.Flags(), &f.name, "file", "f", "", `file with values, or with one value; "-" is standard input`)
+	c.Flags().StringVar(&f.Format, "format", "", "format of the file: "+phrase.List(valuefile.Formats, "or")+" (default: by its name)")
+	c.Flags().IntSliceVar(&f.Documents, "document", nil, "numbers of the file's documents to load, such as 2 or 1,3; later ones override earlier ones")
+}
+
+// read returns the values in the file.
+func (f *valuesFile) read(a *command.Invocation) (map[string]string, error) {
+	f.Format = strings.ToLower(f.Format)
+	if f.Format != "" && !slices.Contains(valuefile.Formats, f.Format) {
+		return nil, command.UsageError(a.Cmd, fmt.Errorf("--format must be %s", phrase.List(valuefile.Formats, "or")))
+	}
+	raw, err := a.File(f.name, command.MaxValue)
+	if err != nil {
+		return nil, err
+	}
+	name := f.name
+	if name == "-" {
+		name = "standard input"
+	}
+	values, notes, err := valuefile.Read(f.name, raw, f.Options)
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		if bad := appconfig.CheckKey(key); bad != nil && err == nil {
+			err = fmt.Errorf("key %s; rename it, or store the whole file as one value, with a KEY before -f", detail(bad))
+		}
+	}
+	if err != nil {
+		e := &command.Error{
+			Code: command.ExitUsage, Err: fmt.Errorf("couldn't read the values in %s", name), Why: err.Error(), Next: a.Cmd.CommandPath() + " --help",
+		}
+		if choice, ok := errors.AsType[*valuefile.ChoiceError](err); ok {
+			e.Next = cmp.Or(command.Typed(a.Cmd).Again(choice.Option, choice.Value), "add --"+choice.Option+" "+choice.Value)
+			e.Again = true
+		}
+		return nil, e
+	}
+	for _, note := range notes {
+		a.Note("%s: %s", name, note)
+	}
+	return values, nil
+}
+
 // valuesToSet reads the values from the arguments, a file or standard input.
-func valuesToSet(a *command.Invocation, args []string, file string) (map[string]*string, error) {
-	values := map[string]*string{}
+func valuesToSet(a *command.Invocation, args []string, f *valuesFile) (map[string]*string, error) {
+	values, file := map[string]*string{}, f.name
 	single := len(args) > 0 && !strings.Contains(args[0], "=")
 	switch {
+	case (f.Format != "" || f.Documents != nil) && (file == "" || len(args) > 0):
+		return nil, command.UsageError(a.Cmd, errors.New("--format and --document are for a file with several values: -f FILE without KEY"))
 	case file != "" && len(args) == 0:
-		text, err := a.File(file, command.MaxValue)
+		all, err := f.read(a)
 		if err != nil {
 			return nil, err
-		}
-		all, err := userfile.Values(file, text)
-		if err != nil {
-			name := file
-			if name == "-" {
-				name = "standard input"
-			}
-			return nil, &command.Error{
-				Code: command.ExitUsage, Err: fmt.Errorf("couldn't read the values in %s", name), Why: err.Error(), Next: a.Cmd.CommandPath() + " --help",
-			}
 		}
 		for key, value := range all {
 			values[key] = &value

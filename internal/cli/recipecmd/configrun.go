@@ -53,7 +53,9 @@ func newConfigRun(g *command.Globals) *cobra.Command {
 capitals, with _ for characters that a variable can't have. --prefix adds a prefix.
 
 When the configuration changes, the program is restarted: it gets SIGTERM and, after --grace, SIGKILL. With --reload
-it gets a signal instead, such as SIGHUP. Its environment can't change then, so pass the values in files:
+it gets a signal instead, such as SIGHUP; its subprocesses don't. On Linux, the signal waits for a program that is
+starting and has no handler yet. If the signal ends the program, it is started again. Its environment can't change with
+a reload, so pass the values in files:
 
   --template FILE:DEST   writes DEST from the template FILE, in the format of Go's text/template. {{value "db.url"}} is a
                          value that must exist, {{valueOr "limit" "20"}} a value with a default, and {{.Values}} has all
@@ -80,7 +82,8 @@ listed. If no member can be reached at the start, the current version can't be a
 the configuration, the program starts from that file, and the command prints a note. It follows changes as soon as it can.
 
 Variables such as PATH, LD_PRELOAD, BASH_ENV or NODE_OPTIONS could be used to run other programs. They are left out,
-unless --prefix gives them another name or --allow-env names them.
+unless --prefix gives them another name or --allow-env names them. A variable must be shorter than 128 KiB. With
+--template or --env-file, a longer one is only in the files. Without them, its version can't be applied.
 
 If the application has no configuration, the program runs without values, and the command prints a note. With
 --require, that is an error.
@@ -93,7 +96,7 @@ run; 125 if coord itself failed, or the first configuration can't be applied.`,
 		Example: `  coord config run shop -- ./server
   coord config run shop --reload SIGHUP --template nginx.conf.tmpl:/etc/nginx/nginx.conf --check 'nginx -t -c' -- nginx -g 'daemon off;'`,
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
-			s := &configRunner{runFlags: o, a: a, app: args[0], args: args[1:]}
+			s := &configRunner{runFlags: o, a: a, app: args[0], args: args[1:], told: map[string]bool{}}
 			if err := s.check(); err != nil {
 				return err
 			}
@@ -123,14 +126,15 @@ type configRunner struct {
 	a      *command.Invocation
 	app    string
 	args   []string
-	signal syscall.Signal // 0 to restart the program
-	made   []renderedFile // the files of --template
-	told   string         // the last note about variables that are left out
+	signal syscall.Signal  // 0 to restart the program
+	made   []renderedFile  // the files of --template
+	told   map[string]bool // the notes about variables that are left out
 
 	services *listedServices
 	inUse    *appConfig // the version that the program has
 	now      *outcome   // its result
 	newest   *appConfig // the last version that was read; it differs from inUse until it is applied
+	wasDue   bool       // a change was waiting when the program ended
 	failure  string     // the last note about a change that can't be applied
 	notSaved string     // the last reason why the file of --fallback couldn't be written
 }
@@ -282,6 +286,10 @@ func (s *configRunner) make(ctx context.Context, x *appConfig) (*outcome, error)
 	return s.render(ctx, x)
 }
 
+// maxVariable is the size of NAME=value from which Linux refuses to start a program (MAX_ARG_STRLEN). It applies on all systems,
+// so that a configuration works on all or none.
+const maxVariable = 128 << 10
+
 // render is make with the instances in s.services.used, as far as that has them. Its files have passed their checks.
 func (s *configRunner) render(ctx context.Context, x *appConfig) (*outcome, error) {
 	service := func(name string, tags ...string) ([]discovery.Instance, error) {
@@ -297,13 +305,22 @@ func (s *configRunner) render(ctx context.Context, x *appConfig) (*outcome, erro
 		v := &list[i]
 		v.Name = s.prefix + v.Name
 		v.Allowed = slices.Contains(s.allowed, v.Name)
-		if v.LeftOut() {
+		switch assignment := v.Name + "=" + v.Value; {
+		case v.LeftOut():
 			unsafe = append(unsafe, v.Name)
-			continue
+		case len(assignment) < maxVariable:
+			out.env = append(out.env, assignment)
+		case s.envFile != "" || len(s.made) > 0:
+			s.tellOnce("%s of %s: only in files, because it is too long for a variable", v.Name, s.app)
+		default:
+			return nil, fmt.Errorf("the value of %q has %d bytes, and a variable must be shorter than %d KiB; pass it with --template",
+				v.Key, len(v.Value), maxVariable>>10)
 		}
-		out.env = append(out.env, v.Name+"="+v.Value)
 	}
-	s.tellUnsafe(unsafe)
+	if len(unsafe) > 0 {
+		s.tellOnce("%s of %s: left out, because it changes what programs run; --allow-env %[1]s passes it on, --prefix renames it",
+			strings.Join(unsafe, ","), s.app)
+	}
 	if s.envFile != "" {
 		out.files[s.envFile] = appconfig.Assignments(list)
 	}
@@ -331,14 +348,12 @@ func (o *outcome) same(p *outcome) bool {
 	return slices.Equal(o.env, p.env) && maps.EqualFunc(o.files, p.files, bytes.Equal)
 }
 
-// tellUnsafe prints a note about variables that are left out, once for each set of names.
-func (s *configRunner) tellUnsafe(names []string) {
-	all := strings.Join(names, ",")
-	if all == "" || all == s.told {
-		return
+// tellOnce prints a note, unless it was printed before.
+func (s *configRunner) tellOnce(format string, args ...any) {
+	if note := fmt.Sprintf(format, args...); !s.told[note] {
+		s.told[note] = true
+		s.a.Note("%s", note)
 	}
-	s.told = all
-	s.a.Note("%s of %s: left out, because it changes what programs run; --allow-env %[1]s passes it on, --prefix renames it", all, s.app)
 }
 
 // errRenewed is the reason for stopping a program in order to restart it.
@@ -368,11 +383,13 @@ func (s *configRunner) run(ctx context.Context) error {
 		if ctx.Err() != nil { // before signals were the program's
 			p.Signal(syscall.SIGTERM)
 		}
-		what := s.oversee(ctx, p, changes)
+		what, reloaded := s.oversee(ctx, p, changes)
 		r := p.Wait()
 		switch {
 		case r.Reason == errRenewed && ctx.Err() == nil:
 			s.a.Note("%s: restarting %s", what, s.args[0])
+		case reloaded && r.Code == child.Signalled+int(s.signal) && ctx.Err() == nil: // Go and Java catch a signal before the program does
+			s.a.Note("%s has ended %s, which had no handler for it: restarting %[2]s", s.reload, s.args[0])
 		case r.Code != 0:
 			return &command.Error{Child: true, Silent: true, Code: r.Code, Err: fmt.Errorf("%s failed", s.args[0])}
 		default:
@@ -452,24 +469,44 @@ func (s *configRunner) written(ctx context.Context, x *appConfig) error {
 
 func (s *configRunner) start() (*child.Process, error) {
 	return child.Start(child.Command{
-		Args: s.args, Stdin: s.a.IO.In, Stdout: s.a.IO.Out, Stderr: s.a.IO.Err, Grace: s.grace,
+		Args: s.args, Stdin: s.a.IO.In, Stdout: s.a.IO.Out, Stderr: s.a.IO.Err, Grace: s.grace, Reload: s.signal,
 		Env: append(slices.Clone(s.now.env), "COORD_CONFIG_APP="+s.app, fmt.Sprintf("COORD_CONFIG_VERSION=%d", s.inUse.Version),
 			"COORD_ENDPOINTS="+strings.Join(s.a.Endpoints, ",")),
 	})
 }
 
-// oversee applies changes while the program runs. It returns when the program has ended, or with the name of the change for
-// which it was stopped.
-func (s *configRunner) oversee(ctx context.Context, p *child.Process, changes <-chan *appConfig) (what string) {
-	var due <-chan time.Time
-	if s.notSaved != "" || s.newest != s.inUse {
+const (
+	// startTime is how long after the start a reload waits for the program's handler. A program that waits for the signal with
+	// sigwait seems to have none.
+	startTime    = time.Minute
+	handlerPause = 100 * time.Millisecond // between two looks for the handler
+)
+
+// oversee applies changes while the program runs. It returns when the program has ended or is shutting down, or with the name of
+// the change for which it was stopped. reloaded says that the program has got the signal of --reload.
+func (s *configRunner) oversee(ctx context.Context, p *child.Process, changes <-chan *appConfig) (what string, reloaded bool) {
+	started := time.Now()
+	wait, instances := burst{}, "new instances"
+	var due, reloadDue <-chan time.Time
+	defer func() { s.wasDue = !wait.first.IsZero() }()
+	if s.notSaved != "" || s.newest != s.inUse || s.wasDue {
 		due = time.After(retryPause)
 	}
-	wait, instances := burst{}, "new instances"
 	for {
 		select {
 		case <-p.Done():
-			return ""
+			return "", reloaded
+		case <-ctx.Done(): // the program has got SIGINT or SIGTERM, and may take its time
+			return "", reloaded
+		case <-reloadDue:
+			if time.Since(started) < startTime && p.Unprepared(s.signal) {
+				reloadDue = time.After(handlerPause)
+				continue
+			}
+			s.a.Note("%s: %s gets %s", what, s.args[0], s.reload)
+			p.Signal(s.signal)
+			reloaded = true
+			continue
 		case name := <-s.services.changed:
 			due, instances = time.After(wait.changed(time.Now(), s.settle, s.spread)), "the instances of "+name+" have changed"
 			continue
@@ -487,7 +524,7 @@ func (s *configRunner) oversee(ctx context.Context, p *child.Process, changes <-
 		if pause := s.apply(ctx); pause > 0 {
 			due = time.After(pause)
 		}
-		if s.now.same(before) {
+		if s.now.same(before) || ctx.Err() != nil {
 			continue
 		}
 		what = instances
@@ -496,10 +533,9 @@ func (s *configRunner) oversee(ctx context.Context, p *child.Process, changes <-
 		}
 		if s.signal == 0 {
 			p.Stop(errRenewed, s.grace)
-			return what
+			return what, false
 		}
-		s.a.Note("%s: %s gets %s", what, s.args[0], s.reload)
-		p.Signal(s.signal)
+		reloadDue = time.After(0)
 	}
 }
 
@@ -608,7 +644,7 @@ func (s *configRunner) follow(ctx context.Context, x *appConfig, reached bool, c
 			s.a.Note("the configuration of %s can be read again", s.app)
 		}
 		reached = true
-		different := next.etag() != x.etag() || !maps.Equal(next.Values, x.Values)
+		different := next.Config.Zxid != x.Config.Zxid || !maps.Equal(next.Values, x.Values)
 		if different && (unwritten(next) || (next.Version == 0 && x.Version > 0)) {
 			if !unwritten(x) {
 				s.a.Note("the configuration of %s was deleted; the last version stays in use", s.app)

@@ -2,7 +2,6 @@ package recipecmd
 
 import (
 	"context"
-	"net/http"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -75,14 +74,10 @@ func (s *configSource) watched(ctx context.Context, x *appConfig) *appConfig {
 	return x
 }
 
-// asAnswer returns c as readConfig would have returned it.
+// asAnswer returns c as readConfig would have returned it, but without headers.
 func (s *configSource) asAnswer(c appconfig.Config) *appConfig {
-	h := http.Header{}
-	if c.Node.Czxid != 0 {
-		h.Set("Etag", spec.JSON.ETag(&c.Node))
-	}
 	return &appConfig{
-		&coord.Answer{Header: h},
+		&coord.Answer{},
 		&spec.Config{ConfigVersion: handler.NewConfigVersion(s.app, c.Version), Values: c.Values, Next: c.Zxid},
 	}
 }

@@ -23,7 +23,7 @@ even if connections or members fail. If the command fails, the addition had no e
 	})
 	c.AddCommand(getCounter(g), addCounter(g), setCounter(g), listNamed(g, "counters", "List the counters", spec.ListCounters,
 		func(l spec.Counters) spec.Names { return spec.Names(l) }),
-		removeNamed(g, "counter", spec.DeleteCounter, "which is 0 then", "coord counters rm hits"))
+		removeNamed(g, "counter", spec.DeleteCounter, "which is 0 then", "coord counters rm hits", nil))
 	return c
 }
 

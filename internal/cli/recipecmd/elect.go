@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -58,8 +59,9 @@ func (o *electFlags) run(ctx context.Context, a *command.Invocation, args []stri
 		Get: func(ctx context.Context, s *coord.Session) (err error) {
 			limited, cancel := o.Limited(ctx, a)
 			defer cancel()
-			e = election.New(s, name, func(c *lock.Candidacy) { c.CandidateOptions = o.CandidateOptions },
-				election.OnWait(noteWaiting(a, "election", name)))
+			// A leader that is paused or reconnects can notice a transfer up to a TTL late, and its program then still gets --grace.
+			grace := func(c *lock.Candidacy) { c.Grace = s.TTL() + o.Grace() + resignMargin }
+			e = election.New(s, name, o.apply, grace, election.OnWait(noteWaiting(a, "election", name)))
 			if outer := a.OuterSessions(); len(outer) > 0 {
 				if l, err := e.Leader(limited); err == nil && slices.Contains(outer, l.Session) {
 					return command.WaitsForItself(what)
@@ -77,6 +79,13 @@ func (o *electFlags) run(ctx context.Context, a *command.Invocation, args []stri
 			}, args[1:])
 		},
 	})
+}
+
+// resignMargin is the time for resigning after the program has ended.
+const resignMargin = 5 * time.Second
+
+func (o *electFlags) apply(c *lock.Candidacy) {
+	c.CandidateOptions = o.CandidateOptions
 }
 
 // notElected returns the error if the candidate wasn't elected in time.

@@ -110,6 +110,9 @@ func printElection(a *command.Invocation, e *spec.Election) {
 			{"election", command.Plain(e.Election)}, {"leader", command.Plain(l.Candidate)}, {"value", command.Plain(l.Value)}, {"term", command.Decimal(l.Term)},
 			{"since", command.Stamp(l.Since.Std())}, {"led for", l.LedFor.String()}, {"expires in", cmp.Or(command.Span(l.ExpiresIn), "?")}, {"session", l.Session.String()},
 		}
+		if l.Resigning {
+			rows = append(rows, []string{"transfer", "the leader was asked to stop; the first candidate begins after that"})
+		}
 	}
 	a.Out.Table(rows)
 	rows = [][]string{{"CANDIDATE", "POSITION", "PRIORITY", "WAITING", "SESSION", "VALUE"}}
@@ -221,7 +224,7 @@ file that COORD_SESSION_SECRET_FILE names. coord elect sets these variables for 
 				return err
 			}
 			in := spec.ElectionTerm{ElectionName: spec.ElectionName{Name: args[0]}}
-			_, answer, err := coord.Ask(ctx, a.Client, spec.Resign, &in, w.Header())
+			_, answer, err := coord.Ask(ctx, a.Client, spec.Resign, &in, withKey(w))
 			if err != nil {
 				return decided(err, "resign from election %q", args[0])
 			}
@@ -247,8 +250,12 @@ func transfer(g *command.Globals) *cobra.Command {
 	c := g.WithFlags(&cobra.Command{
 		Use:   "transfer NAME --to ID",
 		Short: "Make a candidate the leader",
-		Long: `Make a candidate the leader, even if the old leader hangs. coord elect stops the program of the old
-leader. The history shows who has transferred the leadership.`,
+		Long: `Make a candidate the next leader, whatever its priority. The old leader is asked to stop, and the new one
+begins when it has stopped. This command doesn't wait for that; coord elections watch shows it.
+
+A leader that hangs is removed after a grace period: its ttl, but at least 15s, and with coord elect at least
+its --grace plus 5s. To remove it sooner, end its session with coord sessions close. The history shows who has
+transferred the leadership.`,
 		Example: "  coord elections transfer scheduler --to host-2",
 		Args:    recipeName("an election"),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
@@ -262,7 +269,9 @@ leader. The history shows who has transferred the leadership.`,
 			}
 			if a.Output == "json" {
 				a.Out.JSON(answer.Body)
+				return nil
 			}
+			a.Note("%s leads as soon as the old leader has stopped; see %s", command.Plain(in.To), command.Proposal("elections show", args[0]))
 			return nil
 		}),
 	})

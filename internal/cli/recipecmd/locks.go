@@ -3,9 +3,12 @@ package recipecmd
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"math"
+	"net/http"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -298,14 +301,16 @@ func acquireLock(g *command.Globals) *cobra.Command {
 		Use:   "acquire NAME",
 		Short: "Acquire a lock in a script",
 		Long: `Acquire a lock and exit. Nothing keeps the lock alive: it is free after --ttl, unless you run coord sessions keepalive
-before. The lock belongs to the session of COORD_SESSION. If that isn't set, a session is made for the lock, and ends when
-the lock is released.
+before. The lock belongs to the session of COORD_SESSION. If that isn't set, a session is made for the lock. Further locks
+can share it, and it ends when the last one is released.
 
 -o raw prints lines for a shell to evaluate. They set COORD_LOCK, COORD_FENCING_TOKEN, COORD_SESSION and
-COORD_SESSION_SECRET.
+COORD_SESSION_SECRET. COORD_LOCK_SESSION marks a session that was made for a lock: once that has ended, the next
+lock gets a new one.
 
 Exit code 4: the lock is held.`,
-		Example: `  eval "$(coord locks acquire nightly --ttl 10m -o raw)"
+		Example: `  granted=$(coord locks acquire nightly --ttl 10m -o raw) || exit
+  eval "$granted"
   coord set /report done -p --fence "$COORD_LOCK=$COORD_FENCING_TOKEN"
   coord locks release nightly --token "$COORD_FENCING_TOKEN"`,
 		Args: recipeName("a lock"),
@@ -319,6 +324,13 @@ Exit code 4: the lock is held.`,
 			defer cancel()
 			in.Name = args[0]
 			got, answer, err := coord.Ask(ctx, a.Client, spec.AcquireLock, &in, w.Header())
+			if errors.Is(err, coord.ErrSessionExpired) && w.Session != "" && w.Session == os.Getenv("COORD_LOCK_SESSION") {
+				a.Note("session %s has ended and holds no lock any more; this lock gets a new session", w.Session)
+				got, answer, err = coord.Ask(ctx, a.Client, spec.AcquireLock, &in)
+			} else if errors.Is(err, &op.Error{Code: op.BadRequest}) && w.Session != "" && in.TTL != 0 {
+				return command.UsageError(a.Cmd, errors.New(
+					"COORD_SESSION is set, so the lock has the ttl of that session; leave out --ttl, or unset COORD_SESSION for a new session"))
+			}
 			if err != nil {
 				return lockHeld(command.Failed(err, "acquire lock %q", args[0]), args[0])
 			}
@@ -347,6 +359,9 @@ func printGranted(a *command.Invocation, got *spec.Grant, answer *coord.Answer, 
 		a.Out.Line("export COORD_FENCING_TOKEN=%d", got.Token)
 		a.Out.Line("export COORD_SESSION=%s", got.Session)
 		a.Out.Line("export COORD_SESSION_SECRET=%s", secret)
+		if got.Secret != "" {
+			a.Out.Line("export COORD_LOCK_SESSION=%s", got.Session)
+		}
 	default:
 		a.Out.Table([][]string{
 			{"lock", command.Plain(got.Lock)}, {"token", command.Decimal(got.Token)}, {"session", got.Session.String()}, {"secret", command.Plain(got.Secret)},
@@ -369,7 +384,7 @@ func releaseLock(g *command.Globals) *cobra.Command {
 				return err
 			}
 			in.Name = args[0]
-			_, answer, err := coord.Ask(ctx, a.Client, spec.ReleaseLock, &in, w.Header())
+			_, answer, err := coord.Ask(ctx, a.Client, spec.ReleaseLock, &in, withKey(w))
 			if err != nil {
 				return lockHeld(command.Failed(err, "release lock %q", args[0]), args[0])
 			}
@@ -381,6 +396,13 @@ func releaseLock(g *command.Globals) *cobra.Command {
 	})
 	command.ParamFlags(c, &in)
 	return c
+}
+
+// withKey returns the header of a release. The key keeps a repetition from ending a later grant of the session.
+func withKey(w command.WriteOptions) http.Header {
+	h := w.Header()
+	h.Set("Idempotency-Key", rand.Text())
+	return h
 }
 
 // actingSession returns the session from the environment.

@@ -2,6 +2,7 @@ package recipecmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -82,15 +83,18 @@ func listNames[T any](ctx context.Context, a *command.Invocation, r spec.Route[s
 	})
 }
 
-// removeNamed returns a command that removes something by its name.
-func removeNamed(g *command.Globals, what string, r spec.Route[spec.Named, spec.DeletedName], so, example string) *cobra.Command {
+// removeNamed returns a command that removes something by its name. contents returns the directories that can make it too large for
+// one transaction, and may be nil.
+func removeNamed(
+	g *command.Globals, what string, r spec.Route[spec.Named, spec.DeletedName], so, example string, contents func(name string) []string,
+) *cobra.Command {
 	return g.WithFlags(&cobra.Command{
 		Use:     "rm NAME",
 		Short:   "Remove a " + what + ", " + so,
 		Example: "  " + example,
 		Args:    aName(what, 0),
-		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
-			_, answer, err := coord.Ask(ctx, a.Client, r, &spec.Named{Name: args[0]})
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
+			answer, err := deleteInSteps(ctx, a, r, args[0], contents)
 			if err != nil {
 				return withNextStep(command.Failed(err, "remove %s %q", what, args[0]), a.Cmd.Parent().CommandPath()+" ls", op.NoNode)
 			}
@@ -98,6 +102,37 @@ func removeNamed(g *command.Globals, what string, r spec.Route[spec.Named, spec.
 			return nil
 		}),
 	})
+}
+
+// deleteInSteps deletes something in one transaction. While it is too large for that, its contents are deleted in steps. The
+// directories stay until the end, so an interruption leaves a working queue, with its limits and its next id.
+func deleteInSteps(
+	ctx context.Context, a *command.Invocation, r spec.Route[spec.Named, spec.DeletedName], name string, contents func(string) []string,
+) (*coord.Answer, error) {
+	for deleted := 0; ; {
+		a.Progress("removing %s: %d nodes are deleted", name, deleted)
+		_, answer, refusal := command.Ask(ctx, a, r, &spec.Named{Name: name})
+		if contents == nil || !errors.Is(refusal, &op.Error{Code: op.TooLarge}) {
+			return answer, refusal
+		}
+		if deleted == 0 {
+			a.Note("%s is too large for one request: it is deleted in steps, not at once", name)
+		}
+		before := deleted
+		for _, dir := range contents(name) {
+			n, more, err := a.DeleteSomeChildren(ctx, dir)
+			if err != nil {
+				return nil, err
+			}
+			deleted += n
+			if more {
+				break
+			}
+		}
+		if deleted == before { // other nodes make it too large
+			return nil, refusal
+		}
+	}
 }
 
 // given returns a pointer to s, or nil if s is empty.

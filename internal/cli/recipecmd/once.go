@@ -34,8 +34,9 @@ lasts for --every, by the cluster clock. Make it a little shorter than the inter
 default of 23h is for a daily job, and 55m is good for an hourly one.
 
 The node /once/NAME/last shows the last run and its result. A failed run counts as the run of this period. With
---retry it doesn't, and the next coord once runs the program again. If the machine that runs the program dies, the
-next coord once runs it again after --ttl. With --at-most-once, none does in this period.
+--retry it doesn't, and the next coord once runs the program again. If the machine that runs the program dies or
+is cut off, the next coord once runs it again after --ttl. One with --at-most-once doesn't in this period, so give that
+flag on all machines.
 
 With curl, use /v1/once. ` + manual.Ref("docs/cron.md") + ` has an example.
 ` + fmt.Sprintf(command.WrapperEnv, "the run") + `
@@ -51,7 +52,7 @@ failed.`,
 	o.AddTo(c, "owner", "name of the machine or program, for the record")
 	f := c.Flags()
 	f.DurationVar(&o.every, "every", 23*time.Hour, "length of a period; the default is for a daily job")
-	f.BoolVar(&o.atMostOnce, "at-most-once", false, "don't run the program again in this period if the machine that runs it dies")
+	f.BoolVar(&o.atMostOnce, "at-most-once", false, "don't run the program again in this period if the machine that runs it dies or is cut off")
 	f.BoolVar(&o.retry, "retry", false, "a failed run doesn't count")
 	f.MarkHidden("wait") // the command doesn't wait
 	code := f.Lookup("conflict-exit-code")
@@ -119,7 +120,11 @@ func (o *onceFlags) end(ctx context.Context, a *command.Invocation, r *once.Run,
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
 	defer cancel()
 	status := fmt.Sprintf("exit code %d", p.Code)
-	if (p.Code != 0 && o.retry) || p.Reason != nil {
+	again := p.Code != 0 && o.retry
+	if p.Reason != nil { // as if the machine had died: nobody knows how far the program got
+		status, again = "stopped, with "+status, !o.atMostOnce
+	}
+	if again {
 		return r.Fail(limited, status)
 	}
 	return r.End(limited, status)

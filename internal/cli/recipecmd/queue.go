@@ -26,7 +26,7 @@ order in which they were pushed. An item that fails repeatedly is moved to the f
 doesn't delay the others: see coord queues failed.`,
 	})
 	c.AddCommand(pushItem(g), popItem(g), listQueues(g), showQueue(g), cancelItems(g), failedItems(g), retryItems(g), dropItems(g),
-		queueLimits(g), removeQueue(g))
+		queueLimits(g), removeNamed(g, "queue", spec.DeleteQueue, "with all that is in it", "coord queues rm jobs", queue.Contents))
 	return c
 }
 
@@ -163,50 +163,4 @@ func printItems(ctx context.Context, a *command.Invocation, name string, p spec.
 		}
 		return answer.Body, l.Next, rows, nil
 	})
-}
-
-func removeQueue(g *command.Globals) *cobra.Command {
-	return g.WithFlags(&cobra.Command{
-		Use:     "rm NAME",
-		Short:   "Remove a queue, with all that is in it",
-		Example: "  coord queues rm jobs",
-		Args:    aName("queue", 0),
-		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
-			answer, err := deleteQueue(ctx, a, args[0])
-			if err != nil {
-				return withNextStep(command.Failed(err, "remove queue %q", args[0]), a.Cmd.Parent().CommandPath()+" ls", op.NoNode)
-			}
-			a.Shown(answer.Body, args[0]+" is removed")
-			return nil
-		}),
-	})
-}
-
-// deleteQueue deletes a queue in one transaction. While it is too large for that, its contents are deleted in steps. The
-// directories stay until the end, so an interruption leaves a working queue, with its limits and its next id.
-func deleteQueue(ctx context.Context, a *command.Invocation, name string) (*coord.Answer, error) {
-	for deleted := 0; ; {
-		a.Progress("removing %s: %d nodes are deleted", name, deleted)
-		_, answer, refusal := command.Ask(ctx, a, spec.DeleteQueue, &spec.Named{Name: name})
-		if !errors.Is(refusal, &op.Error{Code: op.TooLarge}) {
-			return answer, refusal
-		}
-		if deleted == 0 {
-			a.Note("%s is too large for one request: it is deleted in steps, not at once", name)
-		}
-		before := deleted
-		for _, dir := range queue.Contents(name) {
-			n, more, err := a.DeleteSomeChildren(ctx, dir)
-			if err != nil {
-				return nil, err
-			}
-			deleted += n
-			if more {
-				break
-			}
-		}
-		if deleted == before { // other nodes make it too large
-			return nil, refusal
-		}
-	}
 }

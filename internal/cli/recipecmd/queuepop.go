@@ -47,7 +47,7 @@ exits with 0. With --drain, the programs first get that time to finish; a second
 SIGTERM, and SIGKILL after --grace. The worker fails only if it may not use the queue, or can't start the program.
 ` + fmt.Sprintf(command.WrapperEnv, "the item") + `
   COORD_QUEUE           the name of the queue
-  COORD_ITEM            the id of the item
+  COORD_ITEM            the id of the item; ids come again after coord queues rm
   COORD_ITEM_TOKEN      a number that increases each time the item is received
   COORD_ITEM_ATTEMPTS   number of times that the item was received, including this one
 ` + fmt.Sprintf(command.WrapperCodes, "an item") + `

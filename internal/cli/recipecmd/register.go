@@ -19,6 +19,7 @@ import (
 	"github.com/coord-kv/coord/internal/cli/child"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
+	"github.com/coord-kv/coord/internal/recipe"
 	algorithm "github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 )
@@ -66,9 +67,10 @@ If the status critical can't be written, the instance leaves the service until i
 A program that hangs becomes critical, but continues to run. Restarting it is the task of its supervisor. To limit its
 run time, use timeout(1): -- timeout 1h CMD.
 
-If the session is lost, for example because no member could be reached for longer than --ttl, the program continues,
-and is registered again as soon as possible. If the token is no longer valid by then, the command stops the program and
-fails. If this command is killed, the instance is removed after --ttl.
+In an outage of the cluster, the program and its checks continue, and the instance stays registered. If the session
+expires, for example because this machine was cut off for longer than --ttl, the program continues, and is registered
+again as soon as possible. If the token is no longer valid by then, the command stops the program and fails. If this
+command is killed, the instance is removed after --ttl.
 
 The program runs without a shell, in its own process group, and signals are forwarded to it. Its environment has
 COORD_SERVICE, COORD_INSTANCE and COORD_ENDPOINTS.
@@ -347,10 +349,10 @@ func (r *registering) hold(ctx context.Context, s *coord.Session, first bool) (a
 		if first && r.unreachable {
 			r.a.Note("other machines can't reach it there; --address says where they can")
 		}
-		select {
-		case <-ctx.Done():
+		endure(ctx, s, reg)
+		if ctx.Err() != nil {
 			r.leave(ctx, s, reg)
-		case <-reg.Context().Done():
+		} else {
 			err = context.Cause(reg.Context())
 		}
 	case !first && errors.Is(err, coord.ErrNodeExists):
@@ -369,6 +371,14 @@ func (r *registering) hold(ctx context.Context, s *coord.Session, first bool) (a
 		r.refusal = why
 	}
 	return true, nil
+}
+
+// endure waits until ctx or the registration ends. An outage alone ends neither.
+func endure(ctx context.Context, s *coord.Session, reg *discovery.Registration) {
+	registered, cancel := context.WithCancel(reg.Context())
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	s.Conn().(recipe.Endurer).Endure(registered)
 }
 
 // refused explains why the instance couldn't be registered.

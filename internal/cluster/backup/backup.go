@@ -9,6 +9,7 @@ package backup
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -36,6 +37,10 @@ type Info struct {
 	// Open says that the state has no rules, so that a cluster restored from it admits every caller. For a checkpoint, or a
 	// backup of release 0.5 or earlier, only Load sets it.
 	Open bool `json:"open,omitempty"`
+
+	// Standby says that the state is that of a standby of ZooKeeper that hasn't opened. For a checkpoint, or a backup of
+	// release 0.6 or earlier, only Load sets it.
+	Standby bool `json:"standby,omitempty"`
 }
 
 // meta is what a backup adds to the header of a checkpoint.
@@ -44,6 +49,7 @@ type meta struct {
 	Nodes    int64     `json:"nodes"`
 	Imported bool      `json:"imported,omitempty"`
 	Open     bool      `json:"open,omitempty"`
+	Standby  bool      `json:"standby,omitempty"`
 }
 
 // Write writes a backup of the state that a cluster had at a time.
@@ -57,7 +63,7 @@ func WriteImported(w io.Writer, v *fsm.View, at time.Time) (Info, error) {
 }
 
 func write(w io.Writer, v *fsm.View, cluster uint64, at time.Time, imported bool) (Info, error) {
-	extra, err := json.Marshal(meta{at.UTC().Truncate(time.Second), countNodes(v), imported, !v.Access().HasRules()})
+	extra, err := json.Marshal(meta{at.UTC().Truncate(time.Second), countNodes(v), imported, !v.Access().HasRules(), v.IsStandby()})
 	if err != nil {
 		return Info{}, err
 	}
@@ -89,7 +95,7 @@ func describe(h storage.Header, size int64) (Info, error) {
 			return Info{}, fmt.Errorf("invalid header: %w", err)
 		}
 	}
-	return Info{fmt.Sprintf("c-%016x", h.ClusterID), op.Zxid(h.Zxid), fsm.Digest(h.Digest).String(), m.Time, m.Nodes, size, m.Imported, m.Open}, nil
+	return Info{fmt.Sprintf("c-%016x", h.ClusterID), op.Zxid(h.Zxid), fsm.Digest(h.Digest).String(), m.Time, m.Nodes, size, m.Imported, m.Open, m.Standby}, nil
 }
 
 // Check verifies the checksums of a backup, with constant memory. name is for errors.
@@ -110,7 +116,31 @@ func Load(r io.Reader, name string) (m *fsm.Machine, info Info, err error) {
 		return nil, Info{}, &storage.CorruptError{File: name, Offset: -1, Reason: "the state doesn't have the digest in the header"}
 	}
 	info.Nodes, info.Open = countNodes(m.View()), !m.Access().HasRules()
+	info.Standby = m.IsStandby()
 	return m, info, nil
+}
+
+// Extract copies the backup in r to w, and verifies its checksums. It leaves out what a shell may have printed before and after it.
+func Extract(w io.Writer, r io.Reader, name string) (Info, error) {
+	in := bufio.NewReaderSize(r, 1<<20)
+	start, err := in.Peek(in.Size())
+	if err != nil && err != io.EOF {
+		return Info{}, err
+	}
+	skip := storage.CheckpointIndex(start)
+	if skip < 0 {
+		return Info{}, fmt.Errorf("%s is missing", name)
+	}
+	in.Discard(skip)
+	out := bufio.NewWriter(w) // which keeps an error for Flush, so that it doesn't count as one of the input
+	c, err := storage.NewCheckpointReader(io.TeeReader(in, out), name)
+	if err == nil {
+		_, err = io.Copy(io.Discard, c)
+	}
+	if err := cmp.Or(out.Flush(), err); err != nil {
+		return Info{}, err
+	}
+	return describe(c.Header(), c.Info().Size)
 }
 
 func read(r io.Reader, name string, use func(content io.Reader) error) (Info, error) {

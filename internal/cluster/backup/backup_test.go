@@ -274,3 +274,25 @@ func TestInterruptedRestore(t *testing.T) {
 		}
 	}
 }
+
+func TestExtract(t *testing.T) {
+	var file bytes.Buffer
+	must(0, writeSample(&file))
+	whole := file.String()
+	for _, c := range []struct{ name, input, wantErr string }{
+		{"alone", whole, ""},
+		{"between other text", "coord's server\r\nno line end" + whole + "bye\n", ""},
+		{"only other text", "coord's server\n", "input is missing"},
+		{"nothing", "", "input is missing"},
+		{"cut short", "hello\n" + whole[:len(whole)-1], "ends too early"},
+	} {
+		var out bytes.Buffer
+		info, err := Extract(&out, strings.NewReader(c.input), "input")
+		switch {
+		case c.wantErr == "" && (err != nil || out.String() != whole || info.Zxid != sample().Zxid()):
+			t.Errorf("%s: %v, %d bytes and zxid %d; want the %d bytes of the backup, and zxid %d", c.name, err, out.Len(), info.Zxid, len(whole), sample().Zxid())
+		case c.wantErr != "" && (err == nil || !strings.Contains(err.Error(), c.wantErr)):
+			t.Errorf("%s: %v, want %q", c.name, err, c.wantErr)
+		}
+	}
+}

@@ -24,6 +24,14 @@ func Save(name string, write func(io.Writer) error) (Info, error) {
 	return save(vfs.OS(), name, write)
 }
 
+// Try returns the error that Save would return, but leaves the directory as it was.
+func Try(name string, write func(io.Writer) error) error {
+	trial := fmt.Sprint(name, partial, rand.Uint32())
+	defer os.Remove(trial)
+	_, err := Save(trial, write)
+	return err
+}
+
 func save(fsys vfs.FS, name string, write func(io.Writer) error) (Info, error) {
 	dir, temporary := filepath.Dir(name), fmt.Sprint(name, partial, rand.Uint32())
 	f, err := fsys.Create(temporary)

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -23,9 +24,22 @@ type Target struct {
 	Above   op.Zxid // all new zxids are higher; if it is set, a clock that is behind the backup's time is accepted
 }
 
+// CheckRestorable returns an error for the backup of a standby. A restore ends its sessions, so its tree could never equal ZooKeeper's
+// again, and it could never open.
+func (i Info) CheckRestorable() error {
+	if i.Standby && !i.Imported {
+		return errors.New("it is from a standby of ZooKeeper, and a cluster that is restored from it could never take a write; " +
+			"use a backup from after the cut-over, or import ZooKeeper's files again")
+	}
+	return nil
+}
+
 // Restore creates the data directory of a new cluster's first member from what Load has returned. It changes m into the
 // first state of that cluster. The member is its only voter, unless its first start has a list with other members.
 func Restore(m *fsm.Machine, info Info, to Target) error {
+	if err := info.CheckRestorable(); err != nil {
+		return err
+	}
 	floor, err := to.floor(info)
 	if err != nil {
 		return err

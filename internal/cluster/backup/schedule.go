@@ -170,14 +170,17 @@ func (s *Schedule) step(ctx context.Context, status op.Status, now time.Time) er
 	return nil
 }
 
-// due reports whether the current period has no backup, or only one from before the first rule. A restore of that one would open
-// the cluster to every caller.
+// due reports whether the current period has no backup that is fit for a restore. One from before the first rule would open the
+// cluster to every caller, and one from before the cut-over can't be restored.
 func (s *Schedule) due(ctx context.Context, member string, now time.Time) bool {
 	if s.Newest() < s.periodStart(member, now).Unix() || s.lostLast() {
 		return true
 	}
 	v, _, err := s.Source.View(ctx, op.ReadOptions{Level: op.Eventual})
-	return err == nil && s.valid.Open && v.Access().HasRules() // after an error, the next step asks again
+	if err != nil { // the next step asks again
+		return false
+	}
+	return (s.valid.Open && v.Access().HasRules()) || (s.valid.Standby && !v.IsStandby())
 }
 
 // lostLast reports whether another program has deleted the last backup.

@@ -270,3 +270,22 @@ func TestBackupFollowsFirstRule(t *testing.T) {
 	expect("with a rule", noon.Add(2*time.Minute), noon.Add(2*time.Minute))
 	expect("later", noon.Add(3*time.Minute), noon.Add(2*time.Minute))
 }
+
+// A cluster that is restored from the backup of a standby could never open.
+func TestBackupFollowsCutOver(t *testing.T) {
+	from := &changing{state: standby()}
+	s := &Schedule{Source: from, Dir: t.TempDir(), Every: 1000 * time.Hour, Keep: 3, Log: slog.New(slog.DiscardHandler)}
+	expect := func(what string, minute, newest time.Duration) {
+		t.Helper()
+		want := noon.Add(newest * time.Minute)
+		if err := s.step(t.Context(), from.Status(), noon.Add(minute*time.Minute)); err != nil || s.Newest() != want.Unix() {
+			t.Errorf("%s: step returns %v, and the newest backup is of %s; want %s", what, err, time.Unix(s.Newest(), 0).UTC(), want)
+		}
+	}
+	expect("at the start", 0, 0)
+	expect("as a standby", 1, 0)
+	from.state = sample()
+	s = &Schedule{Source: from, Dir: s.Dir, Every: s.Every, Keep: s.Keep, Log: s.Log}
+	expect("after the cut-over and a restart", 2, 2)
+	expect("later", 3, 2)
+}

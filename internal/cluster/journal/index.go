@@ -32,7 +32,7 @@ func indexName(d fsm.Digest) string { return fmt.Sprintf("index-2-%x", d[:]) }
 func Open(opt Options, s fsm.State, now op.Time) *Journal {
 	j := &Journal{opt: opt, files: make(chan struct{}, 1), tailBytes: maxTail}
 	j.queue = queue{limit: queueBytes, recording: s.Journaled(), state: s.Size(), wake: make(chan struct{}, 1)}
-	j.scans = turns{running: make(chan struct{}, maxScans), clients: map[any]*line{}}
+	j.scans = scanLimiter{running: make(chan struct{}, maxScans), clients: map[any]*line{}}
 	sizes := j.list()
 	j.index = indexName(s.Digest())
 	size, ok := sizes[j.index]

@@ -62,7 +62,7 @@ type Journal struct {
 	queue   queue
 	written atomic.Int64                    // bytes in files
 	horizon atomic.Pointer[history.Horizon] // of the whole tree, at the last drain
-	scans   turns
+	scans   scanLimiter
 	undos   atomic.Int32 // see Stretch
 
 	files   chan struct{} // a lock for the fields below, and for all segments

@@ -121,7 +121,7 @@ func (m *Member) seat(ctx context.Context, r *replica.Replica, fresh peer.Member
 	}
 	m.updatePeers(r)
 	if m.nameOf(fresh.ID) == "" {
-		return errors.New("the seat was withdrawn")
+		return errors.New("the addition or replacement of the member was cancelled")
 	}
 	m.conditions.Clear(condition.EmptyMember, fresh.Name)
 	return nil

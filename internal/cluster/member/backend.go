@@ -82,6 +82,15 @@ func (m *Member) KeepAlive(ctx context.Context, id op.SessionID) (timeout time.D
 	return r.KeepAlive(ctx, id)
 }
 
+// KeepAliveNow is KeepAlive without the wait for a tick; see replica.Replica.KeepAliveNow.
+func (m *Member) KeepAliveNow(ctx context.Context, id op.SessionID) (timeout time.Duration, err error) {
+	r, err := m.running()
+	if err != nil {
+		return 0, err
+	}
+	return r.KeepAliveNow(ctx, id)
+}
+
 // TimeLeft returns the time until a session expires, as counted by the leader.
 func (m *Member) TimeLeft(ctx context.Context, id op.SessionID) (time.Duration, error) {
 	r, err := m.running()

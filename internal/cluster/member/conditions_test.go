@@ -111,13 +111,18 @@ func TestSwappedDirectory(t *testing.T) {
 	c.until("the member reports it", func() bool { return x.condition(condition.DirectoryMoved) != "" })
 	_, _, err := x.View(t.Context(), op.ReadOptions{Level: op.Linearizable})
 	must(t, err)
-	if len(result) > 0 {
-		t.Fatalf("the write has ended: %+v", <-result)
+	// A write that comes before the suspension waits, and a later one is refused.
+	waits := len(result) == 0
+	if !waits && (<-result).Err == nil {
+		t.Fatal("the write has succeeded")
 	}
 	must(t, os.RemoveAll(dir))
 	must(t, os.Rename(dir+"-old", dir))
-	if r := <-result; r.Err != nil {
-		t.Fatal(r.Err)
+	if waits {
+		if r := <-result; r.Err != nil && r.Err.Outcome != op.Refused {
+			t.Fatal(r.Err)
+		}
 	}
+	x.put("/later", 1)
 	c.until("the condition ends", func() bool { return x.condition(condition.DirectoryMoved) == "" })
 }

@@ -24,7 +24,7 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-// Disk implements replica.Disk with a data directory. No problem with a file ends the member: the store has recorded it, and the replica
+// Disk implements replica.Disk with a data directory. No problem with a file ends the replica: the store has recorded it, and the replica
 // repeats its write until Member.RepairFiles has made that possible.
 type Disk struct {
 	Store *storage.Store
@@ -143,6 +143,13 @@ func (d *Disk) Free() int64 {
 // LogRoom returns the size of the entries that the log can still store, even if the file system is full.
 func (d *Disk) LogRoom() int64 { return d.Store.LogRoom() }
 
+// Suspended reports whether the member must acknowledge nothing. A log file that is merely being written again doesn't count: writes
+// wait for that, and clients stay.
+func (d *Disk) Suspended() bool {
+	state := d.Store.State()
+	return state != storage.Writable && state != storage.Unlinked
+}
+
 // KeepReserve creates the reserve when twice its size is free, also after it was used. The store deletes the reserve
 // when there is no other space.
 func (d *Disk) KeepReserve() error {
@@ -195,6 +202,9 @@ func (d *Disk) writeCheckpoint(cut *replica.Checkpoint, h *watch.History) (int64
 	info, err := d.Store.WriteCheckpoint(storage.Header{
 		Position: storage.Position{Index: cut.Index, Term: cut.Term}, Zxid: uint64(cut.Zxid), Digest: cut.Digest, ConfState: cut.Conf,
 	}, func(bytes int) error {
+		if cut.Outdated.Load() {
+			return replica.ErrOutdated
+		}
 		wrote(bytes)
 		if d.Pace == nil {
 			return nil

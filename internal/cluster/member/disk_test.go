@@ -243,6 +243,46 @@ func TestHistoryTravels(t *testing.T) {
 	check("after more writes")
 }
 
+// A checkpoint that is given up for a new member costs no further write, and leaves no file. The next one works.
+func TestOutdatedCheckpointStops(t *testing.T) {
+	s := newSite(t, 1, small)
+	s.write(10)
+	cut, writes := s.cut(), 0
+	s.disk.Pace = func(func() Progress) error {
+		writes++
+		cut.Outdated.Store(true)
+		return nil
+	}
+	_, err := s.disk.WriteCheckpoint(cut, s.History)
+	if !errors.Is(err, replica.ErrOutdated) || writes != 1 || len(s.files()) > 0 {
+		t.Errorf("WriteCheckpoint = %v after %d writes, and leaves %v; want ErrOutdated after 1, and no file", err, writes, s.files())
+	}
+	s.write(1)
+	s.checkpoint()
+	s.crash()
+	if got := s.events(0); len(got) != 11 {
+		t.Errorf("there are %d events after the next checkpoint, want 11", len(got))
+	}
+}
+
+// A snapshot has the bytes of one checkpoint, and each event once, however many checkpoints there were.
+func TestSnapshotBytes(t *testing.T) {
+	s := newSite(t, 1, small)
+	for range 3 {
+		s.write(20)
+		s.checkpoint()
+	}
+	snap, _ := s.snapshot()
+	chunks, _ := s.History.Sealed(0)
+	want := snap.Info.Size
+	for _, c := range chunks {
+		want += lengthBytes + int64(c.Size)
+	}
+	if snap.Size != want {
+		t.Errorf("the snapshot has %d bytes, want %d: a checkpoint of %d, and %d chunks", snap.Size, want, snap.Info.Size, len(chunks))
+	}
+}
+
 // Events that leave the history while it is being sent are still sent. The next checkpoint deletes them.
 func TestHistoryIsKeptWhileItIsSent(t *testing.T) {
 	limits := watch.Limits{ChunkBytes: 256, MemoryBytes: 4 << 10, TotalBytes: 8 << 10}

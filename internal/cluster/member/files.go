@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -25,8 +26,11 @@ const (
 	repairPoll     = 100 * time.Millisecond // at least between two repairs, and while a checkpoint is on its way
 	retryInterval  = time.Second            // between two attempts on a disk that takes no writes
 
-	verifyRate  = 8 << 20          // bytes per second at which all files are read in the background
-	verifyPause = 10 * time.Second // between two passes, or ten times the last pass if that is longer
+	relapseTime = time.Minute // a second failed write within this time shows that the repair of the first hasn't helped
+
+	verifyRate     = 8 << 20          // bytes per second at which all files are read in the background
+	verifyDelay    = 10 * time.Second // before the first pass
+	verifyInterval = 24 * time.Hour   // between two passes
 
 	// A stop reads the files once more, and repairs them, because the memory may have the only intact copy. Both fit into the 30
 	// seconds that supervisors allow.
@@ -41,7 +45,7 @@ type files struct {
 }
 
 // keepFiles repairs the files whenever the store has met a problem, and looks for problems regularly. It returns when ctx ends, or after a
-// last repair when stop ends. If that repair fails, it returns a LossError.
+// last repair when stop ends. If that repair fails, it returns a LossError. If the member should exit, it returns the failed write.
 func (m *Member) keepFiles(ctx, stop context.Context) error {
 	running, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -52,10 +56,22 @@ func (m *Member) keepFiles(ctx, stop context.Context) error {
 	}
 	var verifying sync.WaitGroup
 	verifying.Go(func() { m.verifyFiles(running) })
+	var repairedAt time.Time // after a failed write
 	wasLow, spaceDue := false, time.Now().Add(repairInterval)
 	for pause := repairPoll; wakeup.Sleep(running, pause) == nil; {
 		pause = repairPoll
 		loss := m.repair()
+		if loss.Failure != nil {
+			lasts := loss.Unwritable != nil || time.Since(repairedAt) < relapseTime
+			if lasts && m.shouldExit(ctx, loss) {
+				cancel()
+				verifying.Wait()
+				return m.leave(ctx, loss.Failure)
+			}
+			if loss.Unwritable == nil {
+				repairedAt = time.Now()
+			}
+		}
 		if loss.Unwritable == nil && !time.Now().Before(spaceDue) {
 			wasLow, spaceDue = m.keepSpace(wasLow), time.Now().Add(repairInterval)
 		}
@@ -78,6 +94,34 @@ func (m *Member) keepFiles(ctx, stop context.Context) error {
 	return m.repairBeforeStop(ctx)
 }
 
+// shouldExit reports whether a member whose disk has failed is of more use as a stopped one: its supervisor and the alerts then see the
+// fault. It stays, suspended, if its memory may have the only copy of some data, if no other member could serve, or if its disk is only full.
+func (m *Member) shouldExit(ctx context.Context, loss storage.Loss) bool {
+	onlyVoter := slices.Equal(m.voters(), []uint64{m.id})
+	if onlyVoter || loss.Err != nil || storage.LacksSpace(loss.Failure) {
+		return false
+	}
+	m.verifyBriefly(ctx)
+	return m.repair().Err == nil
+}
+
+// leave waits until a leader has handed over, and returns the reason of the exit.
+func (m *Member) leave(ctx context.Context, failure error) error {
+	m.log.Error("the member stops, because it can't write; its files have all its data", "error", failure)
+	ctx, cancel := context.WithTimeout(ctx, m.electionTimeout())
+	defer cancel()
+	if err := m.HandOver(ctx); err != nil {
+		m.log.Warn("stopping as leader", "error", err)
+	}
+	return failure
+}
+
+// reachesDespiteSuspension reports whether this member is suspended, and has a stream to another one. Its core exchanges no frames then, and
+// takes all others for down.
+func (m *Member) reachesDespiteSuspension(id uint64) bool {
+	return m.disk.Suspended() && m.hasStream(id)
+}
+
 // LossError is the result of a member that has stopped without the files that its next start needs.
 type LossError struct{ Err error }
 
@@ -94,8 +138,8 @@ func awaitsCheckpoint(loss storage.Loss) bool {
 
 // verifyFiles reads all files slowly, again and again, so that damage is found before a start or another member needs the file.
 func (m *Member) verifyFiles(ctx context.Context) {
-	for took := time.Duration(0); wakeup.Sleep(ctx, max(verifyPause, 10*took)) == nil; {
-		began, owed := time.Now(), 0
+	for pause := verifyDelay; wakeup.Sleep(ctx, pause) == nil; pause = cmp.Or(m.cfg.VerifyInterval, verifyInterval) {
+		owed := 0
 		_ = m.store.Verify(true, func(bytes int) error { // the error is that of ctx
 			owed += bytes
 			if owed >= verifyRate/32 {
@@ -104,14 +148,18 @@ func (m *Member) verifyFiles(ctx context.Context) {
 			}
 			return ctx.Err()
 		})
-		took = time.Since(began)
 	}
 }
 
-func (m *Member) repairBeforeStop(ctx context.Context) error {
-	reading, cancel := context.WithTimeout(ctx, lastVerifyTime)
+// verifyBriefly reads the files at full speed. A large member verifies only a part.
+func (m *Member) verifyBriefly(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, lastVerifyTime)
 	defer cancel()
-	_ = m.store.Verify(false, func(int) error { return reading.Err() }) // a large member verifies only a part
+	_ = m.store.Verify(false, func(int) error { return ctx.Err() }) // the next repair finds what it has reported
+}
+
+func (m *Member) repairBeforeStop(ctx context.Context) error {
+	m.verifyBriefly(ctx)
 	repairing, cancel := context.WithTimeout(ctx, lastRepairTime)
 	defer cancel()
 	loss := m.repair()
@@ -156,7 +204,23 @@ func (m *Member) repair() storage.Loss {
 	}
 	m.conditions.Set(condition.NextStart, condition.LostFiles, cause)
 	m.conditions.Set(condition.DirectoryMoved, "", loss.Unwritable)
+	switch state := m.store.State(); {
+	case state == storage.Recreated:
+		m.conditions.Raise(condition.DirectoryDeleted, "", m.cfg.Dir+" was deleted, emptied, or moved to another volume")
+	case state == storage.Writable && loss.Err == nil:
+		m.reportRepairs()
+	}
 	return loss
+}
+
+// reportRepairs shows finished repairs to the operator, because their cause may be a dying disk.
+func (m *Member) reportRepairs() {
+	for _, cause := range m.store.Repairs() {
+		m.conditions.Raise(condition.FilesRepaired, "", cause.Error())
+		if m.cfg.Observe != nil {
+			m.cfg.Observe.FileRepaired()
+		}
+	}
 }
 
 // keepSpace creates the reserve again, and reports whether writes are refused for lack of space. If they were at the last call too, a

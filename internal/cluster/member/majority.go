@@ -30,14 +30,17 @@ func (m *Member) AwaitIsolation(ctx context.Context) bool {
 
 func (m *Member) reachesMajority() bool {
 	voters := m.voters()
-	peers := m.network.Stats()
 	reached := 0
 	for _, id := range voters {
-		if id == m.id || slices.ContainsFunc(peers, func(p peer.PeerStats) bool { return p.ID == id && p.Up }) {
+		if id == m.id || m.hasStream(id) {
 			reached++
 		}
 	}
 	return reached > len(voters)/2
+}
+
+func (m *Member) hasStream(id uint64) bool {
+	return slices.ContainsFunc(m.network.Stats(), func(p peer.PeerStats) bool { return p.ID == id && p.Up })
 }
 
 // voters returns the voters in the state, or all known members while the state has none.

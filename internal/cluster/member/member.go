@@ -72,6 +72,9 @@ type Config struct {
 	History       watch.Limits    // of the event history
 	JournalBytes  int64           // limit of the journal; 0 for none
 
+	// VerifyInterval is the pause between two readings of all files; a day by default.
+	VerifyInterval time.Duration
+
 	// OldStateBytes is the size up to which the member keeps its state while it loads a snapshot; 0 for no limit.
 	OldStateBytes int64
 
@@ -137,11 +140,12 @@ type Member struct {
 	closeError   atomic.Pointer[error]  // of the last attempt to close a new cluster
 }
 
-// Observer gets measured durations, for metrics. Its methods must not block.
+// Observer gets measurements, for metrics. Its methods must not block.
 type Observer interface {
 	replica.Observer
 	CommitDone(d time.Duration)             // of a commit to the manifest
 	RoundTrip(peer string, d time.Duration) // to another member
+	FileRepaired()
 }
 
 // Open opens the data directory, or creates it. Call Run or Close afterwards.

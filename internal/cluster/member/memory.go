@@ -9,6 +9,13 @@ func (m *Member) SetMemoryUse(used int64, p budget.Pressure) {
 	}
 }
 
+// SetBorrowed takes the bytes of max-data that clients use. It doesn't block.
+func (m *Member) SetBorrowed(bytes int64) {
+	if r := m.replica.Load(); r != nil {
+		r.SetBorrowed(bytes)
+	}
+}
+
 // StateMemory returns the bytes that the published state takes, or 0 while the member loads it.
 func (m *Member) StateMemory() (size int64) {
 	if r := m.replica.Load(); r != nil {

@@ -23,7 +23,7 @@ type turns struct {
 	// The core takes mu, so its holder must not wait for the core. The times are those of Member.uptime.
 	mu        sync.Mutex
 	ledger    turn.Ledger
-	listeners []uint64      // members that can decode notices
+	listeners []uint64      // members that this one has contact with
 	readyAt   time.Duration // when Status last saw this member ready
 	logged    string        // the reason of the last verdict in the log
 }
@@ -53,7 +53,7 @@ func (m *Member) MayStop(ask health.StopRequest) health.StopVerdict {
 	t.mu.Lock()
 	now := m.now()
 	facts.Self.Notice = m.ownNotice()
-	facts.Broken = !facts.Self.Ready && now-t.readyAt > max(brokenAfter, 20*m.electionTimeout())
+	facts.Broken = !facts.Self.Ready && (m.disk.Suspended() || now-t.readyAt > max(brokenAfter, 20*m.electionTimeout()))
 	for i := range facts.Others {
 		facts.Others[i].Note = t.ledger.Note(facts.Others[i].ID, now)
 	}
@@ -128,7 +128,7 @@ func (m *Member) report() (*turn.Report, op.Status) {
 		if x.Role != op.Voter {
 			continue
 		}
-		v := turn.Voter{ID: x.ID, Name: x.Name, Presence: m.presence(x.ID, speaks(&s, x.ID))}
+		v := turn.Voter{ID: x.ID, Name: x.Name, Presence: m.presence(x.ID)}
 		switch {
 		case x.ID == m.id:
 		case !x.Up:
@@ -154,36 +154,26 @@ func (m *Member) changingMembers() (bool, error) {
 	return r.ChangingMembers(ctx)
 }
 
-// speaks returns the highest state version that a member supports, or 0 if it is down.
-func speaks(s *op.Status, id uint64) uint32 {
-	if i := slices.IndexFunc(s.Members, func(x op.MemberStatus) bool { return x.ID == id }); i >= 0 {
-		return s.Members[i].Speaks
-	}
-	return 0
-}
-
 // ownNotice returns this member's notice. The caller must hold turns.mu.
 func (m *Member) ownNotice() turn.Notice {
 	self := m.membership().ByID(m.id)
 	return m.turns.ledger.Notice(self != nil && self.Role == op.Learner && self.Target != op.Voter, m.now())
 }
 
-// presence says whether a member that is up, and supports this state version, can be counted on.
-func (m *Member) presence(id uint64, version uint32) turn.Presence {
+// presence says whether a member that is up can be counted on.
+func (m *Member) presence(id uint64) turn.Presence {
 	t := &m.turns
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if id == m.id {
 		return turn.Note{Notice: m.ownNotice(), Current: true}.Presence()
 	}
-	n := t.ledger.Note(id, m.now())
-	n.Current = n.Current || !m.exchangesNotices(version)
-	return n.Presence()
+	return t.ledger.Note(id, m.now()).Presence()
 }
 
 // awaited is core.Config.Awaited.
-func (m *Member) awaited(id uint64, version uint32) string {
-	switch m.presence(id, version) {
+func (m *Member) awaited(id uint64) string {
+	switch m.presence(id) {
 	case turn.Leaving:
 		return "restart, or its turn to stop to end"
 	case turn.Unconfirmed:

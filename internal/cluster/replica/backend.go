@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/base/deadline"
 	"github.com/coord-kv/coord/internal/cluster/replica/core"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
@@ -22,7 +21,7 @@ func (r *Replica) refusal() *op.Error {
 		return errStopped
 	default:
 	}
-	if r.blocked.Load() != nil {
+	if r.blocked.get().refusesWrites {
 		return errBlocked
 	}
 	return op.Errorf(op.Overloaded, "too many requests are waiting on this member; try again, or another member")
@@ -31,6 +30,8 @@ func (r *Replica) refusal() *op.Error {
 // notInTime returns the error for a caller that has stopped waiting.
 func (r *Replica) notInTime() *op.Error {
 	switch {
+	case r.blocked.get().sendsAway:
+		return errBlocked
 	case r.leader.Load() == 0:
 		return op.Errorf(op.NoLeader, "no leader was elected in time; a majority of the members must be up and connected")
 	case !r.pub.Load().Serving:
@@ -45,7 +46,7 @@ func (r *Replica) Do(ctx context.Context, req *op.Request) *op.Result {
 	// With a buffer, because the core must not block on a caller that has left.
 	ch := make(chan *op.Result, 1)
 	until := uint64(0)
-	if end, known := deadline.Deadline(ctx); known {
+	if end, known := ctx.Deadline(); known {
 		until = r.after(time.Until(end))
 	}
 	k := &Call{Request: req, Body: encoded(req), Done: func(res *op.Result) { ch <- res }, Until: until}
@@ -53,12 +54,11 @@ func (r *Replica) Do(ctx context.Context, req *op.Request) *op.Result {
 		return &op.Result{Err: r.refusal()}
 	}
 	r.drive(false)
-	done, late := deadline.Ends(ctx)
 	select {
 	case res := <-ch:
 		return res
-	case <-done:
-	case <-late:
+	case <-ctx.Done():
+	case <-r.blocked.sentAway():
 	case <-r.done:
 	}
 	return r.abandon(k, ch)
@@ -109,7 +109,7 @@ func (r *Replica) start(k *Call) bool {
 	if r.watch.observe != nil {
 		k.Watch, k.Start = &r.watch, time.Now()
 	}
-	return r.blocked.Load() == nil && r.inbox.put(k, r.urgencyOfWrite(k.Request.Op))
+	return !r.blocked.get().refusesWrites && r.inbox.put(k, r.urgencyOfWrite(k.Request))
 }
 
 // Submit is like Do, but doesn't wait. The goroutine that drives the core calls done, which must not block. Submit
@@ -131,7 +131,7 @@ func (r *Replica) submit(k *Call) {
 
 // ViewNow is like View, but returns ok = false instead of waiting.
 func (r *Replica) ViewNow(o op.ReadOptions) (v *fsm.View, info op.ReadInfo, err error, ok bool) {
-	if b := r.blocked.Load(); b != nil && b.alone {
+	if r.blocked.get().alone {
 		// The core runs no ReadIndex round now. None is needed, because the published state has every committed entry.
 		p, level := *r.pub.Load(), o.Level
 		p.FreshAt, o.Level = r.opt.Now().Mono, op.Sequential
@@ -150,7 +150,7 @@ func (r *Replica) ViewLater(o op.ReadOptions, done func(*fsm.View, op.ReadInfo, 
 		return nil
 	}
 	read := &core.Read{Options: o, Done: done}
-	if !r.inbox.put(read, urgencyOfRead(read)) {
+	if !r.putRead(read, urgencyOfRead(read)) {
 		done(nil, op.ReadInfo{}, r.refusal())
 		return nil
 	}
@@ -173,25 +173,41 @@ func (r *Replica) Watch(f watch.Filter, from op.Zxid) (*watch.Stream, error) {
 // may not know yet that the timeout was shortened. All sessions that are confirmed together share that read.
 // Keep-alives are reported once in a tick, so KeepAlive doesn't wake the loop.
 func (r *Replica) KeepAlive(ctx context.Context, id op.SessionID) (time.Duration, error) {
+	return r.keepAlive(ctx, &core.KeepAlive{Session: id})
+}
+
+// KeepAliveNow is like KeepAlive, but doesn't wait for a tick. That costs a report and a ReadIndex round of its own.
+func (r *Replica) KeepAliveNow(ctx context.Context, id op.SessionID) (time.Duration, error) {
+	return r.keepAlive(ctx, &core.KeepAlive{Session: id, Urgent: true})
+}
+
+func (r *Replica) keepAlive(ctx context.Context, k *core.KeepAlive) (time.Duration, error) {
 	type answer struct {
 		timeout time.Duration
 		err     error
 	}
 	ch := make(chan answer, 1)
-	r.KeepAliveLater(id, func(err error) {
-		// After a confirmation, the second callback sends the result.
+	k.Done = func(err error) {
+		// After a confirmation, Timeout sends the result.
 		if err != nil {
 			ch <- answer{0, err}
 		}
-	}, func(timeout time.Duration, err error) { ch <- answer{timeout, err} })
-	done, late := deadline.Ends(ctx)
+	}
+	k.Timeout = func(timeout time.Duration, err error) { ch <- answer{timeout, err} }
+	now := k.Urgent // k belongs to the core from here on
+	if !r.inbox.put(k, urgent) {
+		return 0, r.refusal()
+	}
+	if now {
+		r.drive(false)
+	}
 	select {
 	case a := <-ch:
 		return a.timeout, a.err
-	case <-done:
+	case <-ctx.Done():
 		return 0, r.notInTime()
-	case <-late:
-		return 0, r.notInTime()
+	case <-r.blocked.sentAway():
+		return 0, errBlocked
 	case <-r.done:
 		return 0, errStopped
 	}
@@ -206,7 +222,7 @@ func (r *Replica) KeepAliveLater(id op.SessionID, done func(error), timeout func
 // KeepAliveHeard is KeepAliveLater for a keep-alive that this member received some time ago. The session's timeout
 // counts from then.
 func (r *Replica) KeepAliveHeard(id op.SessionID, ago time.Duration, done func(error), timeout func(time.Duration, error)) {
-	if !r.inbox.put(&core.KeepAlive{Session: id, Age: ago, Done: done, Timeout: timeout}, urgent) {
+	if !r.putRead(&core.KeepAlive{Session: id, Age: ago, Done: done, Timeout: timeout}, urgent) {
 		done(r.refusal())
 	}
 }
@@ -226,7 +242,7 @@ func (r *Replica) TimeLeft(ctx context.Context, id op.SessionID) (time.Duration,
 		err  error
 	}
 	ch := make(chan answer, 1)
-	if !r.inbox.put(&core.TimeLeft{Session: id, Done: func(d time.Duration, err error) { ch <- answer{d, err} }}, urgent) {
+	if !r.putRead(&core.TimeLeft{Session: id, Done: func(d time.Duration, err error) { ch <- answer{d, err} }}, urgent) {
 		return 0, r.refusal()
 	}
 	r.drive(false)
@@ -235,6 +251,8 @@ func (r *Replica) TimeLeft(ctx context.Context, id op.SessionID) (time.Duration,
 		return a.left, a.err
 	case <-ctx.Done():
 		return 0, r.notInTime()
+	case <-r.blocked.sentAway():
+		return 0, errBlocked
 	case <-r.done:
 		return 0, errStopped
 	}

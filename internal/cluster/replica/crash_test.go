@@ -85,8 +85,9 @@ func start(ctx context.Context, t *testing.T, files *vfs.Mem, manifest *storage.
 	begin, err := member.Load(store, found, watch.Limits{})
 	must(err)
 	r, err = replica.NewReplica(replica.Options{
-		Config: replica.Config{Self: 1, Boot: boot, LogTruncated: found.LogTruncated, CheckpointBytes: 4 << 10},
-		Start:  begin, Disk: member.NewDisk(store, found), Logger: slog.New(slog.DiscardHandler),
+		Network: alone{},
+		Config:  replica.Config{Self: 1, Boot: boot, LogTruncated: found.LogTruncated, CheckpointBytes: 4 << 10},
+		Start:   begin, Disk: member.NewDisk(store, found), Logger: slog.New(slog.DiscardHandler),
 		Now: func() replica.Clock { return replica.Clock{Wall: 1, Mono: uint64(time.Now().UnixMilli())} },
 	})
 	must(err)
@@ -95,3 +96,8 @@ func start(ctx context.Context, t *testing.T, files *vfs.Mem, manifest *storage.
 	r.Campaign()
 	return r, ended
 }
+
+// alone is the network of a member that has nobody to send to.
+type alone struct{ replica.Network }
+
+func (alone) Queued() bool { return false }

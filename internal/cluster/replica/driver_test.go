@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,7 +18,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/base/deadline"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/watch"
@@ -25,6 +25,8 @@ import (
 
 // gatedDisk stores nothing. Tests can block its appends or make them fail.
 type gatedDisk struct {
+	suspended atomic.Bool
+
 	Disk
 	mu   sync.Mutex
 	gate chan struct{} // appends wait until it is closed; may be nil
@@ -63,6 +65,8 @@ func (d *gatedDisk) Free() int64 {
 
 func (d *gatedDisk) LogRoom() int64 { return math.MaxInt64 }
 
+func (d *gatedDisk) Suspended() bool { return d.suspended.Load() }
+
 func (d *gatedDisk) asked() (n int) {
 	d.set(func() { n, d.asks = d.asks, 0 })
 	return n
@@ -72,17 +76,22 @@ func (d *gatedDisk) asked() (n int) {
 type nobody struct{}
 
 func (nobody) Send(Message) bool                           { return false }
+func (nobody) Queued() bool                                { return false }
 func (nobody) SendSnapshot(context.Context, Message) error { return errors.New("nobody is there") }
 
 // startReplica runs the only member of a cluster, which leads. ended receives the result of Run.
 func startReplica(t *testing.T, disk *gatedDisk) (r *Replica, stop func(), ended chan error) {
 	t.Helper()
-	m := fsm.New()
+	return startWithHistory(t, disk, watch.New(watch.Limits{}, nil, 0, fsm.New().Zxid()))
+}
+
+func startWithHistory(t *testing.T, disk Disk, history *watch.History) (r *Replica, stop func(), ended chan error) {
+	t.Helper()
 	r, err := NewReplica(Options{
 		Config: Config{Self: 1, Boot: 1},
 		Start: Start{
 			HardState: &raftpb.HardState{}, ConfState: &raftpb.ConfState{Voters: []uint64{1}},
-			Machine: m, History: watch.New(watch.Limits{}, nil, 0, m.Zxid()),
+			Machine: fsm.New(), History: history,
 		},
 		Disk: disk, Network: nobody{}, Logger: slog.New(slog.DiscardHandler),
 		Now: func() Clock { return Clock{Wall: 1, Mono: uint64(time.Now().UnixMilli())} },
@@ -161,8 +170,8 @@ func TestKeepAliveEnds(t *testing.T) {
 			}
 			return err
 		}
-		impatient := deadline.New(t.Context(), time.Millisecond)
-		defer impatient.End()
+		impatient, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
 		if err := alive(impatient); !errors.Is(err, &op.Error{Code: op.NoQuorum}) {
 			t.Error("without patience:", err)
 		}
@@ -171,8 +180,8 @@ func TestKeepAliveEnds(t *testing.T) {
 		if err := alive(gone); !errors.Is(err, &op.Error{Code: op.NoQuorum}) {
 			t.Error("without its client:", err)
 		}
-		patient := deadline.New(t.Context(), time.Second)
-		defer patient.End()
+		patient, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
 		if err := alive(patient); err != nil {
 			t.Error(err)
 		}

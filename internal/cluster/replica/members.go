@@ -9,6 +9,9 @@ import (
 
 // ask calls f with the core and waits for its result.
 func ask[T any](ctx context.Context, r *Replica, f func(*Core) T) (result T, err error) {
+	if r.blocked.get().paused {
+		return result, errBlocked
+	}
 	ch := make(chan T, 1)
 	r.enqueue(func(c *Core) { ch <- f(c) })
 	select {

@@ -9,3 +9,6 @@ import (
 func (r *Replica) SetMemoryUse(used int64, p budget.Pressure) {
 	r.memoryUse.Store(&core.MemoryUse{Bytes: used, Pressure: p})
 }
+
+// SetBorrowed takes the bytes of max-data that clients use. It doesn't block.
+func (r *Replica) SetBorrowed(bytes int64) { r.borrowed.Store(bytes) }

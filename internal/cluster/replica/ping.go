@@ -11,7 +11,7 @@ import (
 // A disk that refuses writes isn't stuck: a watchdog must not end a member whose memory may have the only copy of the data.
 func (r *Replica) Ping(ctx context.Context) bool {
 	answered := make(chan struct{})
-	if r.blocked.Load() == nil {
+	if !r.blocked.get().refusesWrites {
 		r.enqueue(func(c *Core) { c.AfterWrite(func() { close(answered) }) })
 	} else {
 		close(answered)
@@ -21,7 +21,7 @@ func (r *Replica) Ping(ctx context.Context) bool {
 		case <-answered:
 			return true
 		case <-tick:
-			if r.blocked.Load() != nil {
+			if r.blocked.get().refusesWrites {
 				return true
 			}
 		case <-r.done:

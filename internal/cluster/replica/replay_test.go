@@ -61,7 +61,8 @@ func restarted(t *testing.T) (*replica.Replica, *readCounter, replica.Start) {
 	must(err)
 	disk := &readCounter{Disk: member.NewDisk(store, found)}
 	r, err := replica.NewReplica(replica.Options{
-		Config: replica.Config{Self: 1, Boot: 1}, Start: begin, Disk: disk, Logger: slog.New(slog.DiscardHandler),
+		Network: alone{},
+		Config:  replica.Config{Self: 1, Boot: 1}, Start: begin, Disk: disk, Logger: slog.New(slog.DiscardHandler),
 		Now: func() replica.Clock { return replica.Clock{Wall: 1, Mono: 1} },
 	})
 	must(err)

@@ -49,6 +49,9 @@ type Disk interface {
 	Free() int64
 	// LogRoom returns how many bytes of entries Append can write, even if the disk becomes full. It isn't called during Append.
 	LogRoom() int64
+	// Suspended reports whether the member must acknowledge nothing, because writes fail, or because the next start may not find them.
+	// It must not block.
+	Suspended() bool
 }
 
 // Network sends messages to other members.
@@ -57,11 +60,7 @@ type Network interface {
 	Send(m Message) bool
 	// SendSnapshot sends m and the current checkpoint, and waits until the receiver has installed or refused it.
 	SendSnapshot(ctx context.Context, m Message) error
-}
-
-// queueing is a Network in which other goroutines send some of the messages.
-type queueing interface {
-	// Queued reports whether entries wait for such a goroutine.
+	// Queued reports whether entries wait for another goroutine to send them.
 	Queued() bool
 }
 
@@ -106,15 +105,16 @@ type Replica struct {
 	history *watch.History
 	archive archiver
 	space   diskSpaceTimer
-	refused *refusedWrite            // only for the driving goroutine; nil if there is none
-	blocked atomic.Pointer[blockage] // nil unless a refused write has paused the core
-	done    chan struct{}            // closed when the loop has ended
+	refused *refusedWrite // only for the driving goroutine; nil if there is none
+	blocked blockages
+	done    chan struct{} // closed when the loop has ended
 	jobs    Jobs
 	jobsCtx context.Context
 
 	syncTime  time.Duration                  // of the latest write; only for the goroutine that does the write
 	status    atomic.Pointer[op.Status]      // the latest result of Status
 	memoryUse atomic.Pointer[core.MemoryUse] // the latest measurement; may be nil
+	borrowed  atomic.Int64                   // see SetBorrowed
 	accepted  func([]*raftpb.Entry)          // see Stepper; may be nil
 }
 
@@ -123,6 +123,7 @@ func NewReplica(opt Options) (*Replica, error) {
 	r := &Replica{opt: opt, done: make(chan struct{}), history: opt.Start.History}
 	r.inbox.init()
 	r.driver.init()
+	r.blocked.init()
 	r.stale.Store(&staleness{changed: make(chan struct{})})
 	opt.Config.ReadLog = opt.Disk.Entries
 	opt.Config.OnReplayed = r.storeHistory
@@ -177,7 +178,8 @@ func (r *Replica) iterate(tick bool) error {
 		r.driver.count(len(inputs))
 	}
 	r.core.SetClock(r.opt.Now()) // after take, so that no input seems to have arrived earlier than it did
-	if !r.core.Writing() {       // otherwise the call would wait for the write
+	r.core.SetSuspended(r.opt.Disk.Suspended())
+	if !r.core.Writing() { // otherwise the call would wait for the write
 		r.core.LogRoom(r.opt.Disk.LogRoom())
 	}
 	if r.core.FreeInDoubt() {
@@ -194,6 +196,7 @@ func (r *Replica) iterate(tick bool) error {
 		if use := r.memoryUse.Load(); use != nil {
 			r.core.SetMemoryUse(*use)
 		}
+		r.core.SetBorrowed(r.borrowed.Load())
 		r.core.Tick()
 		r.tickArchiver()
 		if r.refused != nil && !r.refused.running {
@@ -308,7 +311,9 @@ func (r *Replica) observe(what string, start time.Time, err error) {
 func (r *Replica) writeCheckpoint(cut *Checkpoint) error {
 	start := time.Now()
 	size, err := r.opt.Disk.WriteCheckpoint(cut, r.history)
-	r.observe("create", start, err)
+	if !errors.Is(err, ErrOutdated) {
+		r.observe("create", start, err)
+	}
 	if err == nil { // the core logs errors
 		r.opt.Logger.Info("checkpoint", "index", cut.Index, "bytes", size, "took", time.Since(start))
 	}
@@ -332,6 +337,9 @@ func (r *Replica) enqueue(do func(*Core)) bool {
 // has arrived already, so that one iteration can process both. Receive never writes to the disk: the next frame may be the
 // acknowledgement that commits an entry without this member.
 func (r *Replica) Receive(from uint64, kind uint8, payload []byte, more bool) {
+	if r.blocked.get().cutOff {
+		return
+	}
 	// On a full inbox this blocks the stream's reader, which slows down the sender.
 	if r.inbox.putWait(&frame{from, kind, payload}) && !more {
 		r.drive(false)
@@ -376,10 +384,11 @@ func (r *Replica) Campaign() { r.enqueue(func(c *Core) { c.Campaign() }) }
 func (r *Replica) Leads() bool { return r.leader.Load() == r.opt.Config.Self }
 
 // HandOver transfers leadership to another member, and waits until that is done or ctx ends. It returns immediately if
-// this member doesn't lead, or if no other member can. A member that can't write takes no part, and the others elect a leader themselves.
+// this member doesn't lead, or if no other member can. A member that a refused write has paused takes no part, and the others elect a
+// leader themselves.
 func (r *Replica) HandOver(ctx context.Context) error {
 	begun := make(chan bool, 1)
-	leads := func() bool { return r.Leads() && r.blocked.Load() == nil }
+	leads := func() bool { return r.Leads() && !r.blocked.get().paused }
 	if !leads() || !r.enqueue(func(c *Core) { begun <- c.HandOver() }) {
 		return nil
 	}
@@ -417,7 +426,7 @@ func (r *Replica) View(ctx context.Context, o op.ReadOptions) (*fsm.View, op.Rea
 	ch := make(chan answer, 1)
 	read := &core.Read{Options: o, Done: func(v *fsm.View, info op.ReadInfo, err error) { ch <- answer{v, info, err} }}
 	start := time.Now()
-	if !r.inbox.put(read, urgencyOfRead(read)) {
+	if !r.putRead(read, urgencyOfRead(read)) {
 		return nil, op.ReadInfo{}, r.refusal()
 	}
 	r.drive(false)
@@ -430,6 +439,9 @@ func (r *Replica) View(ctx context.Context, o op.ReadOptions) (*fsm.View, op.Rea
 	case <-ctx.Done():
 		read.Abandon()
 		return nil, op.ReadInfo{}, r.notInTime()
+	case <-r.blocked.sentAway():
+		read.Abandon()
+		return nil, op.ReadInfo{}, errBlocked
 	case <-r.done:
 		return nil, op.ReadInfo{}, errStopped
 	}

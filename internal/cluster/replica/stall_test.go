@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/coord-kv/coord/internal/cluster/replica/core"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -90,6 +91,47 @@ func TestWriteWaitsForSpace(t *testing.T) {
 			disk.set(func() { disk.err = nil })
 		})
 		if res := r.Do(t.Context(), create("/a")); res.Err != nil {
+			t.Error(res.Err)
+		}
+	})
+}
+
+// However long the disk is away, frames and questions don't fill the inbox, which would block the streams and may-stop.
+func TestInboxOfPausedCore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := &gatedDisk{}
+		r, stop, _ := startReplica(t, disk)
+		defer stop()
+		disk.set(func() { disk.err = ErrNoSpace })
+		go r.Do(t.Context(), create("/a"))
+		time.Sleep(6 * time.Second)
+		for range maxInbox + 1 {
+			r.Receive(2, core.FrameMemberState, nil, true)
+		}
+		if _, err := r.ChangingMembers(t.Context()); err != errBlocked {
+			t.Errorf("ChangingMembers returns %v, want that the member can't write", err)
+		}
+	})
+}
+
+// A write that reaches the disk during a suspension is acknowledged only after it.
+func TestSuspensionHoldsAcknowledgements(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk, gate := &gatedDisk{}, make(chan struct{})
+		r, stop, _ := startReplica(t, disk)
+		defer stop()
+		disk.set(func() { disk.gate = gate })
+		result := make(chan *op.Result, 1)
+		go func() { result <- r.Do(t.Context(), create("/a")) }()
+		synctest.Wait()
+		disk.suspended.Store(true)
+		close(gate)
+		time.Sleep(time.Second)
+		if len(result) > 0 || r.Status().Ready {
+			t.Fatal("a suspended member has answered a write, or is ready")
+		}
+		disk.suspended.Store(false)
+		if res := <-result; res.Err != nil {
 			t.Error(res.Err)
 		}
 	})

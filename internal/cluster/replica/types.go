@@ -27,3 +27,6 @@ const (
 
 // ErrNoFiles is the error of Disk.Entries that doesn't end the member.
 var ErrNoFiles = core.ErrNoFiles
+
+// ErrOutdated is the error of Disk.WriteCheckpoint after Checkpoint.Outdated was set.
+var ErrOutdated = core.ErrOutdated

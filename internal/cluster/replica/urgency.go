@@ -28,8 +28,11 @@ const (
 	minWaiters  = 2 // of a lock, so that it doesn't become free while a request is patient
 )
 
-func (r *Replica) urgencyOfWrite(o op.Op) urgency {
-	x := lockRequest(o)
+func (r *Replica) urgencyOfWrite(req *op.Request) urgency {
+	if req.Claim != 0 && req.Op.Verb() == op.VerbOpenSession { // a request session; it comes with a request for a lock, or before a wait
+		return patient
+	}
+	x := lockRequest(req.Op)
 	if x != nil && op.CheckPath(x.Path) == nil && r.pub.Load().View.Line(op.Parent(x.Path)).Waiting >= minWaiters {
 		return patient
 	}

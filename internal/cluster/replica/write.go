@@ -10,7 +10,6 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/cluster/replica/core"
-	"github.com/coord-kv/coord/op"
 )
 
 // ErrRefused marks the error of a write that can be repeated: the disk is full, or the member is repairing its files.
@@ -24,24 +23,6 @@ var ErrNoSpace = fmt.Errorf("%w: the log has no space", ErrRefused)
 type refusedWrite struct {
 	core.Write
 	due, running bool
-}
-
-// blockage exists while a refused write has paused the core. The member must stay useful, because its memory may have the only copy of
-// the data: it refuses writes at once, and answers the reads that it can.
-type blockage struct {
-	alone bool // see Core.Alone
-}
-
-var errBlocked = op.Errorf(op.Starting, "this member can't write to its data directory; coord doctor has the cause and the repair")
-
-// noteBlockage updates r.blocked. The caller must be driving.
-func (r *Replica) noteBlockage() {
-	switch blocked := r.refused != nil && r.core.Paused(); {
-	case blocked:
-		r.blocked.Store(&blockage{alone: r.core.Alone()})
-	case r.blocked.Load() != nil:
-		r.blocked.Store(nil)
-	}
 }
 
 // hasWrite reports whether takeWrite may be called. The caller must be driving.
@@ -87,7 +68,7 @@ func (r *Replica) write(w *core.Write) error {
 }
 
 func (r *Replica) append(w core.Write) error {
-	if n, ok := r.opt.Network.(queueing); ok && len(w.Entries) > 0 && r.Leads() && n.Queued() {
+	if len(w.Entries) > 0 && r.Leads() && r.opt.Network.Queued() {
 		runtime.Gosched() // let other goroutines send the entries before this one blocks on the disk
 	}
 	if w.HardState != nil || len(w.Entries) > 0 {
@@ -115,6 +96,7 @@ func buffersFor(entries []*raftpb.Entry) (bytes int64) {
 
 // written takes the result of a write. The caller must be driving.
 func (r *Replica) written(w core.Write, err error) error {
+	r.core.SetSuspended(r.opt.Disk.Suspended()) // after the write, so that the answer covers it
 	if errors.Is(err, ErrRefused) {
 		if r.refused == nil {
 			r.opt.Logger.Warn("couldn't write to the log; trying again on every tick", "error", err)
@@ -123,6 +105,7 @@ func (r *Replica) written(w core.Write, err error) error {
 			r.core.HandOver()
 		}
 		r.refused = &refusedWrite{Write: w}
+		r.inbox.signal() // the next iteration publishes a suspension
 		return nil
 	}
 	if err != nil {

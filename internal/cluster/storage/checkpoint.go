@@ -196,7 +196,7 @@ type CheckpointReader struct {
 	r      io.Reader
 	name   string
 	header Header
-	hash   hash.Hash
+	hash   hash.Hash // nil if the SHA-256 in the trailer is only compared with want
 	crc    uint32
 	frame  []byte // the current block
 	unread []byte // rest of the current block
@@ -206,6 +206,9 @@ type CheckpointReader struct {
 	want   *Info // expected size and checksum; may be nil
 	err    error
 }
+
+// CheckpointIndex returns the offset of the first checkpoint in b, or -1.
+func CheckpointIndex(b []byte) int { return bytes.Index(b, checkpointMagic[:]) }
 
 // NewCheckpointReader reads and verifies the header. Errors contain the name. A damaged stream causes a CorruptError
 // with the offset, a newer format a RefusedError. Errors of the underlying reader are passed on.
@@ -259,7 +262,9 @@ func (c *CheckpointReader) fill(p []byte) error {
 	if err != nil {
 		return fmt.Errorf("couldn't read %s: %w", c.name, err)
 	}
-	c.hash.Write(p)
+	if c.hash != nil {
+		c.hash.Write(p)
+	}
 	return nil
 }
 
@@ -326,8 +331,11 @@ func (c *CheckpointReader) finish(at int64, data uint64) error {
 	if data != c.data {
 		return c.corrupt(at, fmt.Sprintf("its content has %d bytes, but the trailer says %d", c.data, data))
 	}
-	// Before fill, which adds what it reads to the hash.
-	c.hash.Sum(c.sum[:0])
+	if c.hash == nil {
+		c.sum = c.want.Sum
+	} else {
+		c.hash.Sum(c.sum[:0]) // before fill, which adds what it reads to the hash
+	}
 	stored := make([]byte, sha256.Size)
 	if err := c.fill(stored); err != nil {
 		return err

@@ -142,7 +142,8 @@ func checkFile(dir string, i vfs.Info) error {
 	case !i.Mode.IsRegular():
 		return &RefusedError{name, "this is not a regular file", "put the file itself here, or use the directory that holds it"}
 	case i.Mode.Perm()&forOthers != 0:
-		return &RefusedError{name, fmt.Sprintf("other users have permissions for it (its mode is %04o)", i.Mode.Perm()), "run: chmod 600 " + shellWord(name)}
+		return &RefusedError{name, fmt.Sprintf("other users have permissions for it (its mode is %04o)", i.Mode.Perm()),
+			"run: chmod 600 " + shellWord(name) + ", or for all files: chmod -R u+X,o= " + shellWord(dir)}
 	}
 	return nil
 }
@@ -187,10 +188,14 @@ func refuseCreation(dir string, err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, fs.ErrPermission):
-		return &RefusedError{dir, err.Error(), fmt.Sprintf("use another directory, or create this one for the user that runs coord: "+
-			"install -d -m 700 -o %d %s", os.Geteuid(), shellWord(dir))}
+		return &RefusedError{dir, err.Error(), "use another directory, or create this one for the user that runs coord: " + createCommand(dir)}
 	}
 	return refuseAccess(dir, err)
+}
+
+// createCommand returns the command with which root creates a data directory for this user.
+func createCommand(dir string) string {
+	return fmt.Sprintf("install -d -m 700 -o %d %s", os.Geteuid(), shellWord(dir))
 }
 
 // refuseAccess adds advice to an error of the operating system about the directory or a file in it.

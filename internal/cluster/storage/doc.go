@@ -11,7 +11,7 @@
 //   - Whoever meets a missing, damaged or unreadable file of an open store reports it to one place, and [Store.Repair] decides what
 //     follows. [Store.Verify] finds damage before the file is needed.
 //   - A failed sync is never repeated, and never counts as a success. The store then takes no writes until Repair has replaced the open
-//     files. Reads go on.
+//     files. Reads go on. [State] lists when a store takes writes.
 //   - If a directory belongs to another member, cluster or newer version, is in use, or is accessible to other users,
 //     Open returns an error that says what to do.
 //

@@ -82,9 +82,12 @@ func syncFailed(err error) error {
 	return fmt.Errorf("%w: %w", errSync, err)
 }
 
-func isFull(err error) bool {
-	return (errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)) && !isUncertain(err)
+// LacksSpace reports whether an error comes from a full file system or quota. That may be an ErrDisk.
+func LacksSpace(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
+
+func isFull(err error) bool { return LacksSpace(err) && !isUncertain(err) }
 
 // isUncertain reports whether an error leaves the content of the disk unknown, whatever its code is.
 func isUncertain(err error) bool { return errors.Is(err, errSync) || errors.Is(err, ErrDisk) }

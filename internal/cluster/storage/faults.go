@@ -3,8 +3,9 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"io/fs"
+	"maps"
 	"path"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -19,8 +20,9 @@ type faults struct {
 	failed atomic.Pointer[error] // the first failed write, or ErrClosed
 	wake   chan struct{}         // see Store.Faults; may be nil
 
-	mu      sync.Mutex
-	damaged map[string]error // by path
+	mu       sync.Mutex
+	damaged  map[string]error // by path
+	repaired map[string]error // what was wrong, by path; see Store.Repairs
 }
 
 // check returns an error if nothing may be written. Each write calls it first, so that none follows a failed one.
@@ -71,8 +73,8 @@ func (f *faults) readFailed(fsys vfs.FS, name string, err error) error {
 	if lack := shortage(err); lack != nil {
 		return lack
 	}
-	if _, statErr := fsys.Stat(name); errors.Is(statErr, fs.ErrPermission) {
-		return lost{err} // the directory is inaccessible, which says nothing about the file
+	if errors.Is(err, syscall.EACCES) {
+		return lost{err} // a wrong owner or mode says nothing about the content, and CheckDir reports it
 	}
 	if isWriteProtected(err) && probeWriting(fsys, path.Dir(name)) != nil {
 		return lost{err} // the same for a read-only directory, which Repair reports
@@ -126,7 +128,35 @@ func (f *faults) damageOf(name string) error {
 func (f *faults) replaced(name string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	delete(f.damaged, name)
+	if why := f.damaged[name]; why != nil {
+		delete(f.damaged, name)
+		f.noteRepairLocked(name, why)
+	}
+}
+
+func (f *faults) noteRepair(name string, why error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.noteRepairLocked(name, why)
+}
+
+func (f *faults) noteRepairLocked(name string, why error) {
+	if f.repaired == nil {
+		f.repaired = map[string]error{}
+	}
+	f.repaired[name] = why
+}
+
+// Repairs returns what was wrong with each file that was replaced since the last call.
+func (s *Store) Repairs() (causes []error) {
+	f := &s.faults
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(f.repaired)) {
+		causes = append(causes, f.repaired[name])
+	}
+	clear(f.repaired)
+	return causes
 }
 
 // shortage returns err as an ErrNoSpace or an ErrNoFiles, or nil if it is neither.

@@ -164,7 +164,7 @@ func (s *Store) unstage(staged []ChunkInfo) error {
 
 // Finish verifies the file against its description and makes it durable, for InstallSnapshot or CommitCheckpoint. If
 // the file is incomplete, it returns an error, and the transfer can continue. If the file is damaged, it returns a
-// CorruptError and deletes the file.
+// CorruptError and deletes the file. The caller must have read all bytes through a CheckpointReader, which verifies the SHA-256.
 func (in *Incoming) Finish() (*Info, error) {
 	if err := in.check(); err != nil {
 		return nil, err
@@ -173,7 +173,7 @@ func (in *Incoming) Finish() (*Info, error) {
 		return nil, fmt.Errorf("couldn't finish a checkpoint: only %d of %d bytes have arrived", in.off, in.info.Size)
 	}
 	// Write checks nothing, and the bytes may come from several transfers. So the whole file is read back.
-	if err := verifyCheckpoint(in.f, in.name(), &in.info); err != nil {
+	if err := readBack(in.f, in.name(), &in.info); err != nil {
 		in.Abort()
 		return nil, fmt.Errorf("couldn't accept a checkpoint: %w", err)
 	}

@@ -18,6 +18,9 @@ type Loss struct {
 	Unwritable error // why the store takes no writes; nil if it does
 	Err        error // which file the next start would miss; nil if none
 
+	// Failure is the failed write that Repair has met, whether or not the store takes writes again; nil if there was none.
+	Failure error
+
 	// The store can't write these files again. They become unnecessary through a new checkpoint, and then DropLog.
 	Log             bool   // a file of the log is lost
 	LogUpTo         uint64 // the highest index in that file or an earlier one
@@ -41,61 +44,55 @@ func (s *Store) Faults() <-chan struct{} { return s.wake }
 func (s *Store) Repair() Loss {
 	s.mu.Lock() // no file becomes unnecessary meanwhile
 	defer s.mu.Unlock()
-	if s.closed || s.wal == nil {
+	if s.isClosed() || s.wal == nil {
 		return Loss{}
 	}
-	if err := s.claimDirectory(); err != nil {
+	defer s.noteDisplaced()
+	if err := s.claimDirectoryLocked(); err != nil {
 		return Loss{Unwritable: err, Err: err}
 	}
 	if err := probeWriting(s.fs, s.dir); err != nil { // an idle member has no write that would fail
 		_ = s.writeFailed(err)
 	}
 	failed := s.failed.Load()
-	err := s.repairOpenFiles(failed != nil)
+	err := s.repairOpenFilesLocked(failed != nil)
+	if moved, ok := errors.AsType[*MovedError](err); ok {
+		return Loss{Unwritable: moved, Err: moved}
+	}
 	if err == nil && failed != nil {
 		s.failed.CompareAndSwap(failed, nil)
 		s.log.Warn("replaced the open files after a failed write, and takes writes again: check the disk", "error", *failed)
+		s.noteRepair(s.dir, *failed)
 	}
 	if s.check() == nil {
-		err = errors.Join(err, s.withLog(s.leaveDamagedFile))
+		err = errors.Join(err, s.withLog(s.leaveDamagedFileLocked))
 	}
 	files := s.logFiles()
-	loss := s.findLoss(files)
+	loss := s.findLossLocked(files)
 	loss.Unwritable = s.writable()
-	if failed == nil || s.moved.Load() { // a failed write alone loses nothing that was acknowledged
+	if failed != nil {
+		loss.Failure = *failed
+	}
+	switch {
+	case failed == nil || s.moved.Load():
 		loss.Err = errors.Join(err, loss.Err)
+	case err != nil: // a failed write alone loses nothing that was acknowledged
+		loss.Err = cmp.Or(loss.Err, s.findOpenLoss())
 	}
 	if err == nil && loss.Unwritable == nil {
-		s.removeStrays(files)
+		s.removeStraysLocked(files)
 	}
 	return loss
 }
 
-// writable returns an error if the store takes no writes.
-func (s *Store) writable() error {
-	if s.moved.Load() {
-		return cmp.Or(s.check(), ErrMoved)
-	}
-	return s.check()
-}
-
-// noteMoved updates s.moved, and returns it. It needs walMu.
-func (s *Store) noteMoved() bool {
-	moved := s.wal.pin.Changed()
-	if was := s.moved.Swap(moved); moved && !was {
-		s.signal()
-	}
-	return moved
-}
-
-// claimDirectory returns an error unless the store may write to its directory. If the open files were moved away, they may come back. If
+// claimDirectoryLocked returns an error unless the store may write to its directory. If the open files were moved away, they may come back. If
 // other files have taken their place, these may belong to another member by now. Only if the open files are deleted, and the directory is
-// empty or gone, does the store begin again there. It needs mu.
-func (s *Store) claimDirectory() error {
+// empty or gone, does the store begin again there; see Recreated.
+func (s *Store) claimDirectoryLocked() error {
 	s.walMu.Lock()
 	defer s.walMu.Unlock()
 	w := s.wal
-	s.noteMoved()
+	s.noteMovedLocked()
 	if !s.lockPin.Moved() {
 		return nil
 	}
@@ -103,9 +100,12 @@ func (s *Store) claimDirectory() error {
 		infos, err := s.fs.List(s.dir)
 		taken := slices.ContainsFunc(infos, func(i vfs.Info) bool { return i.Name == lockName || i.Name == markName })
 		if taken || !w.f.Deleted() || (err != nil && !errors.Is(err, fs.ErrNotExist)) {
-			return &MovedError{s.dir, s.movedTo()}
+			return &MovedError{s.dir, s.movedToLocked()}
 		}
-		if err := s.fs.MkdirAll(s.dir); err != nil {
+		s.deleted.Store(true)
+		if err := s.fs.MkdirAll(s.dir); errors.Is(err, fs.ErrPermission) {
+			return fmt.Errorf("%s was deleted, and couldn't be created again (%w); the member saves its data there after: %s", s.dir, err, createCommand(s.dir))
+		} else if err != nil {
 			return fmt.Errorf("%s was deleted, and couldn't be created again: %w", s.dir, err)
 		}
 	}
@@ -118,7 +118,16 @@ func (s *Store) claimDirectory() error {
 	}
 	s.lock.Close()
 	s.lock, s.lockPin = lock, vfs.NewPin(s.fs, s.path(lockName))
-	s.logRewritten(s.path(lockName), errors.New("it was deleted"))
+	s.logRewritten(s.path(lockName), fmt.Errorf("%s was deleted", s.path(lockName)))
+	return nil
+}
+
+// checkClaimLocked returns an error if the directory has changed since claimDirectoryLocked. Call it after a file has turned out lost, and
+// before the repair: a move in between would otherwise look like the loss of single files.
+func (s *Store) checkClaimLocked() error {
+	if s.lockPin.Moved() {
+		return &MovedError{s.dir, s.movedToLocked()}
+	}
 	return nil
 }
 
@@ -129,27 +138,29 @@ func (s *Store) Whereabouts() (inPlace bool, movedTo string) {
 	if !s.lockPin.Moved() {
 		return true, ""
 	}
-	return false, s.movedTo()
+	return false, s.movedToLocked()
 }
 
-// movedTo needs mu.
-func (s *Store) movedTo() string {
+func (s *Store) movedToLocked() string {
 	if name := s.lockPin.Find(s.lock); name != "" {
 		return path.Dir(name)
 	}
 	return ""
 }
 
-// repairOpenFiles replaces the open files that are lost, and those of the log if a write has failed. It needs mu.
-func (s *Store) repairOpenFiles(failed bool) error {
-	if err := s.repairLog(failed); err != nil {
+// repairOpenFilesLocked replaces the open files that are lost, and those of the log if a write has failed.
+func (s *Store) repairOpenFilesLocked(failed bool) error {
+	if err := s.repairLogLocked(failed); err != nil {
 		return err
 	}
 	s.values.mu.Lock()
-	damage := s.values.checkFile()
+	damage := s.values.checkFileLocked()
 	s.values.mu.Unlock()
 	if damage == nil {
 		return nil
+	}
+	if err := s.checkClaimLocked(); err != nil {
+		return err
 	}
 	if err := s.rebuildManifest(math.MaxInt64); err != nil {
 		return fmt.Errorf("%w; couldn't write it again: %w", damage, err)
@@ -158,13 +169,17 @@ func (s *Store) repairOpenFiles(failed bool) error {
 	return nil
 }
 
-func (s *Store) repairLog(failed bool) error {
+func (s *Store) repairLogLocked(failed bool) error {
 	s.walMu.Lock()
 	defer s.walMu.Unlock()
-	defer s.noteMoved()
+	defer s.noteMovedLocked()
 	w := s.wal
+	damage, moved := w.mark.verify(s.path(markName)), w.pin.Moved()
+	if err := s.checkClaimLocked(); err != nil && (damage != nil || moved) {
+		return err
+	}
 	// The watermark comes first. It is small, so a disk that still fails costs little.
-	if damage := w.mark.verify(s.path(markName)); damage != nil || failed {
+	if damage != nil || failed {
 		if err := w.rewriteMark(); err != nil {
 			return errors.Join(damage, fmt.Errorf("couldn't write %s again: %w", s.path(markName), err))
 		}
@@ -172,12 +187,12 @@ func (s *Store) repairLog(failed bool) error {
 			s.logRewritten(s.path(markName), damage)
 		}
 	}
-	if failed || w.pin.Moved() {
+	if failed || moved {
 		if err := w.rewriteCurrent(); err != nil {
 			return fmt.Errorf("couldn't write %s again: %w", w.current(), err)
 		}
 		if !failed {
-			s.logRewritten(w.current(), errors.New("it was deleted or replaced"))
+			s.logRewritten(w.current(), fmt.Errorf("%s was deleted or replaced", w.current()))
 		}
 	}
 	return nil
@@ -185,6 +200,7 @@ func (s *Store) repairLog(failed bool) error {
 
 func (s *Store) logRewritten(name string, why error) {
 	s.log.Warn("wrote a lost or damaged file again", "file", name, "error", why)
+	s.noteRepair(name, why)
 }
 
 func (w *wal) rewriteMark() error {
@@ -235,7 +251,7 @@ func (w *wal) rewriteCurrent() error {
 	w.markSynced()
 	w.replaced(name)
 	if err := verifySegment(f, name, w.ids, walFile{seq: w.seq(), end: w.off}); err != nil {
-		_ = w.damage(name, err) // leaveDamagedFile follows
+		_ = w.damage(name, err) // leaveDamagedFileLocked follows
 	}
 	return nil
 }
@@ -259,12 +275,15 @@ func (w *wal) copyCurrent(f vfs.File, size int64) error {
 	return out.sync()
 }
 
-// leaveDamagedFile continues the log in a new file if the current one is damaged, so that a checkpoint can replace that one.
-func (s *Store) leaveDamagedFile(w *wal) error {
+// leaveDamagedFileLocked continues the log in a new file if the current one is damaged, so that a checkpoint can replace that one.
+func (s *Store) leaveDamagedFileLocked(w *wal) error {
 	if s.findDamage(w.current(), w.size) == nil {
 		return nil
 	}
-	defer s.noteMoved()
+	defer s.noteMovedLocked()
+	if err := s.checkClaimLocked(); err != nil {
+		return err
+	}
 	return w.roll(0)
 }
 
@@ -303,8 +322,8 @@ func (s *Store) logFiles() []walFile {
 	return files
 }
 
-// findLoss looks for the files of the log and the checkpoint. Its error names only the first one. It needs mu.
-func (s *Store) findLoss(files []walFile) (loss Loss) {
+// findLossLocked looks for the files of the log and the checkpoint. Its error names only the first one.
+func (s *Store) findLossLocked(files []walFile) (loss Loss) {
 	var all []error
 	var highest, checkpoint uint64
 	for _, f := range files {
@@ -330,12 +349,25 @@ func (s *Store) findLoss(files []walFile) (loss Loss) {
 	return loss
 }
 
-// removeStrays deletes the log files and checkpoints that the store no longer uses: a deletion has failed, or somebody has put an older
-// copy back. A start would read such a log file, and find it damaged. It also notices a lost reserve. It needs mu.
-func (s *Store) removeStrays(log []walFile) {
+// findOpenLoss looks for damage to the watermark and the manifest while they can't be replaced.
+func (s *Store) findOpenLoss() error {
+	s.walMu.Lock()
+	mark := s.wal.mark.verify(s.path(markName))
+	s.walMu.Unlock()
+	s.values.mu.Lock()
+	defer s.values.mu.Unlock()
+	if err := s.values.checkFileLocked(); !errors.Is(err, ErrDisk) { // a commit that fails leaves the old or the new content
+		return cmp.Or(mark, err)
+	}
+	return mark
+}
+
+// removeStraysLocked deletes the log files and checkpoints that the store no longer uses: a deletion has failed, or somebody has put an older
+// copy back. A start would read such a log file, and find it damaged. It also notices a lost reserve.
+func (s *Store) removeStraysLocked(log []walFile) {
 	reserved := s.Reserved()
 	infos, err := s.fs.List(s.dir)
-	if err != nil {
+	if err != nil || s.checkClaimLocked() != nil {
 		return // the checks of the next start report that
 	}
 	found := listingOf(infos)
@@ -360,16 +392,15 @@ func (s *Store) DropLog(index uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.current == nil {
-		return s.dropLog(0)
+		return s.dropLogLocked(0)
 	}
-	return s.dropLog(min(index, s.current.Index))
+	return s.dropLogLocked(min(index, s.current.Index))
 }
 
-// dropLog needs mu.
-func (s *Store) dropLog(index uint64) error {
+func (s *Store) dropLogLocked(index uint64) error {
 	var old []string
 	err := s.withLog(func(w *wal) error {
-		if s.noteMoved() {
+		if s.noteMovedLocked() {
 			return ErrMoved // the files with these names may be another member's
 		}
 		old = w.drop(index)

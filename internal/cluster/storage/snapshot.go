@@ -72,7 +72,7 @@ func (s *Store) WriteCheckpoint(h Header, throttle func(bytes int) error, fill f
 	}
 	if err == nil {
 		// This file is about to replace the previous checkpoint and the log, which may be the only intact copy.
-		err = verifyCheckpoint(f, temp, info)
+		err = readBack(f, temp, info)
 		p.err = err
 	}
 	f.Close()
@@ -138,7 +138,7 @@ func (s *Store) CommitCheckpoint(info *Info, keep uint64, change ChunkChange) er
 		return err
 	}
 	// Only now may log files go. Until the commit, a start would need them after the old checkpoint.
-	return s.dropLog(min(keep, info.Index))
+	return s.dropLogLocked(min(keep, info.Index))
 }
 
 // makeCurrent commits the new checkpoint to the manifest and deletes the old one.
@@ -236,6 +236,17 @@ func (c *CheckpointFile) Reader() (*CheckpointReader, error) {
 func verifyCheckpoint(f vfs.File, name string, want *Info) error {
 	r, err := readCheckpoint(f, name, want)
 	if err == nil {
+		_, err = io.Copy(io.Discard, r)
+	}
+	return err
+}
+
+// readBack checks that a new file has the bytes from which this process has just computed the SHA-256 in want. The chain of CRCs covers
+// all of them, and is much cheaper than computing the SHA-256 again.
+func readBack(f vfs.File, name string, want *Info) error {
+	r, err := readCheckpoint(f, name, want)
+	if err == nil {
+		r.hash = nil
 		_, err = io.Copy(io.Discard, r)
 	}
 	return err

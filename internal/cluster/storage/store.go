@@ -83,7 +83,6 @@ type Store struct {
 	skipped  uint64  // boot numbers
 	current  *Info   // the checkpoint
 	pending  []*Info // complete checkpoints that are neither current nor discarded yet
-	closed   bool
 	lock     io.Closer
 	lockPin  vfs.Pin
 
@@ -98,8 +97,12 @@ type Store struct {
 	reserved  atomic.Int64 // size in bytes
 	lastFree  atomic.Int64 // the latest result of Free
 	receiving atomic.Bool
-	topChunk  uint64      // see noteChunks; only for Open, and then for the receiver of a snapshot
-	moved     atomic.Bool // see ErrMoved
+	topChunk  uint64 // see noteChunks; only for Open, and then for the receiver of a snapshot
+
+	// With faults.failed, these decide the State. The first two change only under walMu.
+	moved     atomic.Bool // the directory lacks the open log file
+	displaced atomic.Bool // Repair has left it so
+	deleted   atomic.Bool // all open files were deleted at once
 }
 
 var errNoCluster = errors.New("the member has no cluster yet")
@@ -236,7 +239,7 @@ func (s *Store) CommitChunks(c ChunkChange) error {
 func (s *Store) Append(hs *pb.HardState, entries []*pb.Entry, sync bool) error {
 	return s.withLog(func(w *wal) error {
 		if len(entries) > 0 || sync { // a new commit index alone promises nothing
-			if s.noteMoved() {
+			if s.noteMovedLocked() {
 				return ErrMoved
 			}
 		}
@@ -303,10 +306,9 @@ func (s *Store) Close() error {
 	defer s.mu.Unlock()
 	s.walMu.Lock()
 	defer s.walMu.Unlock()
-	if s.closed {
+	if s.isClosed() {
 		return nil
 	}
-	s.closed = true
 	var err error
 	if s.wal != nil {
 		err = s.wal.close()

@@ -197,8 +197,8 @@ func (v *values) keys(prefix string) []string {
 	return keys
 }
 
-// checkFile returns an error if the manifest is damaged, as far as that shows without reading the values. It needs mu.
-func (v *values) checkFile() error {
+// checkFileLocked returns an error if the manifest is damaged, as far as that shows without reading the values.
+func (v *values) checkFileLocked() error {
 	if err := v.damageOf(v.name); err != nil {
 		return err
 	}
@@ -215,7 +215,7 @@ func (v *values) commit(set map[string][]byte, drop []string) error {
 	if err := v.check(); err != nil {
 		return err
 	}
-	if err := v.checkFile(); err != nil {
+	if err := v.checkFileLocked(); err != nil {
 		return err
 	}
 	framed := make(map[string][]byte, len(set))
@@ -226,7 +226,7 @@ func (v *values) commit(set map[string][]byte, drop []string) error {
 	if err := v.store(v.m, framed, drop); err != nil {
 		// bbolt may report an error although the commit took effect.
 		err = fmt.Errorf("couldn't commit to %s: %w", v.name, err)
-		_ = v.damage(v.name, err)
+		_ = v.damage(v.name, fmt.Errorf("%w: %w", ErrDisk, err))
 		return v.writeFailed(err)
 	}
 	return nil

@@ -86,10 +86,10 @@ func (f *Facts) obstacleOfVoter() Obstacle {
 		switch r := f.peer(x.ID).Report; {
 		case r == nil:
 			lasting = cmp.Or(lasting, Obstacle{Cause: Unavailable, Member: x.Name, Detail: "doesn't respond"})
-		case r.Claim == Asking: // named last, or the reason would change with each call
-			passing = r.Objection(x.Name)
+		case r.Permit == Asking: // named last, or the reason would change with each call
+			passing = r.objection(x.Name)
 		default:
-			lasting = cmp.Or(lasting, r.Objection(x.Name))
+			lasting = cmp.Or(lasting, r.objection(x.Name))
 			if !r.sameVoters(&f.Self) { // one of the two has missed a change
 				passing = Obstacle{Cause: Changing}
 			}
@@ -98,10 +98,17 @@ func (f *Facts) obstacleOfVoter() Obstacle {
 	return cmp.Or(f.Self.absentVoter(""), lasting, f.Self.unsettled(f.Name), passing)
 }
 
-// Objection returns why the member with this report and name can't stand in for a voter, or the zero value.
-func (r *Report) Objection(name string) Obstacle {
+// objection returns why the member with this report and name can't stand in for a voter, or the zero value.
+func (r *Report) objection(name string) Obstacle {
 	// An absent voter matters although the asker reaches it: the asker may be the only link between the two.
-	return cmp.Or(r.Claim.obstacle(name), r.unsettled(name), r.absentVoter(name))
+	return cmp.Or(r.Permit.obstacle(name), r.unsettled(name), r.damage(name), r.absentVoter(name))
+}
+
+func (r *Report) damage(name string) Obstacle {
+	if r.Intact {
+		return Obstacle{}
+	}
+	return Obstacle{Cause: Unavailable, Member: name, Detail: "can't write, or has lost files"}
 }
 
 func (r *Report) unsettled(name string) Obstacle {
@@ -129,8 +136,8 @@ func (r *Report) absentVoter(witness string) Obstacle {
 // of the members that serve.
 func (f *Facts) forBroken() Verdict {
 	for _, p := range f.Others {
-		if n := p.notice(); n.Claim != Unclaimed && !n.Learner {
-			x := n.Claim.obstacle(p.Name)
+		if n := p.notice(); n.Permit != Unclaimed && !n.Learner {
+			x := n.Permit.obstacle(p.Name)
 			if p.Report == nil {
 				x.Detail = "had claimed the turn to stop when this member last reached it; that counts for 5 minutes"
 			}

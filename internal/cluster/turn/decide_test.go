@@ -57,7 +57,7 @@ func waited(f *Facts)   { f.Shutdown = true }
 
 func TestDecide(t *testing.T) {
 	const onlyCopy = "its memory may have the only copy of some data (no log)"
-	const turnEnds = " (until it restarts, or for 5 minutes after its last yes)"
+	const turnEnds = " (until it restarts, or for 5 minutes after its last permission)"
 	inHook, byHand := Notice{Wish: Leave}, Notice{Wish: Ask}
 	for _, c := range []struct {
 		name    string
@@ -72,8 +72,9 @@ func TestDecide(t *testing.T) {
 		{"two voters", 2, nil, OthersReady, true,
 			"all other voters are ready; one of two voters is no majority, so the cluster is unavailable until this member is back"},
 		{"one of five is down", 5, []change{down(5)}, Unavailable, false, "n5 is down"},
+		{"a voter has lost files", 3, []change{func(f *Facts) { f.Others[1].Report.Intact = false }}, Unavailable, false, "n3 can't write, or has lost files"},
 		{"the only link", 3, []change{func(f *Facts) { f.Others[0].Report.Voters[2].Presence = Down }}, Unavailable, false, "as seen from n2, n3 is down"},
-		{"a lasting reason comes first", 3, []change{says(2, Notice{Claim: Asking}), says(3, Notice{Claim: Granted})}, Taken, false,
+		{"a lasting reason comes first", 3, []change{says(2, Notice{Permit: Asking}), says(3, Notice{Permit: Granted})}, Taken, false,
 			"n3 has the turn to stop" + turnEnds},
 		{"a learner doesn't wait", 3, []change{learner, down(3)}, NoVote, false, "it has no vote"},
 
@@ -85,7 +86,7 @@ func TestDecide(t *testing.T) {
 
 		{"broken", 3, []change{broken}, NotServing, false, "it doesn't serve: no leader"},
 		{"broken and alone", 3, []change{broken, down(2), down(3)}, NotServing, true, "it doesn't serve: no leader; it can't confirm that a majority remains"},
-		{"broken, and a claim is newer than its report", 3, []change{broken, func(f *Facts) { f.Others[0].Note.Claim = Granted }}, Taken, false,
+		{"broken, and a claim is newer than its report", 3, []change{broken, func(f *Facts) { f.Others[0].Note.Permit = Granted }}, Taken, false,
 			"n2 has the turn to stop" + turnEnds},
 		{"broken, but needed", 3, []change{broken, down(3)}, Unavailable, false, "as seen from n2, n3 is down, so the majority needs this member"},
 
@@ -96,7 +97,8 @@ func TestDecide(t *testing.T) {
 
 		{"a new pod may repair an option", 3, []change{hook, typo}, OthersReady, false, "all other voters are ready, although its next start would fail (typo)"},
 		{"a pod whose data a majority has", 3, []change{hook, lostLog}, OthersReady, false, "all other voters are ready, although " + onlyCopy},
-		{"two pods with lost files", 3, []change{hook, lostLog, func(f *Facts) { f.Others[0].Report.Intact = false }}, LostFiles, false, onlyCopy},
+		{"two pods with lost files", 3, []change{hook, lostLog, func(f *Facts) { f.Others[0].Report.Intact = false }}, LostFiles, false,
+			onlyCopy + ", and n2 can't write, or has lost files"},
 		{"the only pod with lost files", 1, []change{hook, lostLog, waited}, LostFiles, false, onlyCopy},
 
 		{"shutdown", 3, []change{hook, waited, says(2, inHook), down(3)}, Shutdown, true, "the whole cluster is stopping"},
@@ -120,7 +122,7 @@ func TestDecide(t *testing.T) {
 
 func TestNotesAge(t *testing.T) {
 	for _, c := range []struct {
-		claim Claim
+		claim PermitState
 		age   time.Duration
 		want  Presence
 	}{
@@ -132,7 +134,7 @@ func TestNotesAge(t *testing.T) {
 		{Stopping, time.Minute, Unconfirmed},
 	} {
 		l := Ledger{Current: 2 * time.Second}
-		l.Record(2, Notice{Claim: c.claim}, time.Hour)
+		l.Record(2, Notice{Permit: c.claim}, time.Hour)
 		if got := l.Note(2, time.Hour+c.age).Presence(); got != c.want {
 			t.Errorf("claim %d after %s: presence %d, want %d", c.claim, c.age, got, c.want)
 		}
@@ -150,23 +152,5 @@ func TestReportEncoding(t *testing.T) {
 	r = wire.NewReader(payload)
 	if got := DecodeReport(r); r.Done() == nil {
 		t.Errorf("an unknown claim is decoded as %+v", got)
-	}
-}
-
-// These are all the sentences of release 0.5.
-func TestLegacyReport(t *testing.T) {
-	for objection, want := range map[string]Cause{
-		"":                            "",
-		"n2 is stopping":              Taken,
-		"n2 has the turn to stop":     Taken,
-		"n2 wants to stop too":        Taken,
-		"n2 isn't ready: replaying":   Unavailable,
-		"as seen from n2, n3 is down": Unavailable,
-		"as seen from n2, n3 is more than 1000 log entries behind": Unavailable,
-	} {
-		got := LegacyReport("n2", objection, false, healthy(3).Self.Voters).Objection("n2")
-		if got.Cause != want || got.String() != objection {
-			t.Errorf("%q is read as %q, %q; want %q", objection, got.Cause, got, want)
-		}
 	}
 }

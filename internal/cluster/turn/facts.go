@@ -2,15 +2,15 @@ package turn
 
 import "slices"
 
-// Claim is a member's hold on the turn to stop. The numbers of this type and the next two are sent between members.
-type Claim uint8
+// PermitState is the state of a member's permit to stop. The numbers of this type and the next two are sent between members.
+type PermitState uint8
 
 // The claims.
 const (
-	Unclaimed Claim = iota
-	Asking          // it is collecting reports, and may get a yes at any moment
-	Granted         // it has got a yes
-	Stopping        // it has begun to stop, and still looks healthy while it finishes its requests
+	Unclaimed PermitState = iota
+	Asking                // it is collecting reports, and may get a yes at any moment
+	Granted               // it has got a yes
+	Stopping              // it has begun to stop, and still looks healthy while it finishes its requests
 )
 
 // Wish says what a member has been asked lately.
@@ -40,8 +40,8 @@ const MaxLag = 1000
 
 // Notice is what a member tells all others regularly, and whenever it changes.
 type Notice struct {
-	Claim Claim
-	Wish  Wish
+	Permit PermitState
+	Wish   Wish
 
 	// Learner says that the member neither has a vote nor is to get one, as far as its state shows. It then gets a yes whatever the
 	// others say. So nobody may count on it, not even a leader that is about to promote it.
@@ -57,7 +57,7 @@ type Note struct {
 // Presence returns whether the sender can be counted on, provided that it is up.
 func (n Note) Presence() Presence {
 	switch {
-	case n.Claim != Unclaimed:
+	case n.Permit != Unclaimed:
 		return Leaving
 	case !n.Current, n.Learner:
 		return Unconfirmed
@@ -104,7 +104,7 @@ type Peer struct {
 // notice returns the peer's claim and wish. A claim counts even if the report has none: if either member was a learner, the peer
 // may have got a yes since, despite the asker's claim.
 func (p *Peer) notice() Notice {
-	if p.Report != nil && p.Note.Claim == Unclaimed {
+	if p.Report != nil && p.Note.Permit == Unclaimed {
 		return p.Report.Notice
 	}
 	return p.Note.Notice
@@ -119,13 +119,13 @@ type Facts struct {
 
 	Removed bool       // the member has left the cluster for good
 	Outside bool       // it hasn't joined a cluster yet
-	Broken  bool       // it has been unready for longer than an election takes
+	Broken  bool       // it has been unready for longer than an election takes, or is suspended
 	Faults  []Obstacle // those with the causes LostFiles and NextStart
 
 	Force    bool // the caller overrides a no
 	Hook     bool // the caller is the preStop hook of a pod
 	Released bool // an earlier caller has overridden a no, within Hold
-	Shutdown bool // the verdicts of the last ShutdownAfter all had AllLeave
+	Shutdown bool // the verdicts of the last shutdownAfter all had AllLeave
 }
 
 func (f *Facts) peer(id uint64) *Peer {

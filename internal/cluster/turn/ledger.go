@@ -9,9 +9,9 @@ const (
 	// Reach is how long a member waits for reports.
 	Reach = 3 * time.Second
 
-	// ShutdownAfter is how long all pods must have waited until that counts as a shutdown. In this time, a pod comes back
+	// shutdownAfter is how long all pods must have waited until that counts as a shutdown. In this time, a pod comes back
 	// if all were deleted, and not scaled to zero.
-	ShutdownAfter = 20 * time.Second
+	shutdownAfter = 20 * time.Second
 
 	wishLasts = 5 * time.Second // after a call; callers that wait ask again sooner
 	noteLasts = Hold + 2*Reach  // a notice may be from the start of the call that got the yes
@@ -65,7 +65,7 @@ func (l *Ledger) End(c Call, f Facts, now time.Duration) Verdict {
 	leaving := now < l.leavingUntil
 	f.Force, f.Hook = c.Force, c.Hook
 	f.Released = now < l.forcedUntil
-	f.Shutdown = leaving && now-l.leavingSince >= ShutdownAfter
+	f.Shutdown = leaving && now-l.leavingSince >= shutdownAfter
 	v := Decide(&f)
 
 	l.calls--
@@ -95,11 +95,11 @@ func (l *Ledger) Notice(learner bool, now time.Duration) Notice {
 	n := Notice{Learner: learner}
 	switch {
 	case l.stopping:
-		n.Claim = Stopping
+		n.Permit = Stopping
 	case now < l.grantedUntil:
-		n.Claim = Granted
+		n.Permit = Granted
 	case l.calls > 0:
-		n.Claim = Asking
+		n.Permit = Asking
 	}
 	switch {
 	case l.stopping, now < l.wishUntil[Leave]:
@@ -128,8 +128,8 @@ func (l *Ledger) Note(id uint64, now time.Duration) Note {
 		return Note{}
 	}
 	n := Note{Notice: last.Notice, Current: now-last.at <= l.Current}
-	if n.Claim == Stopping && !n.Current { // it has used its turn, and is merely down
-		n.Claim = Unclaimed
+	if n.Permit == Stopping && !n.Current { // it has used its turn, and is merely down
+		n.Permit = Unclaimed
 	}
 	return n
 }

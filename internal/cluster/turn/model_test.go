@@ -51,7 +51,7 @@ type member struct {
 	link    link
 	view    set  // the voters, as far as it has applied the log
 	learner bool // Notice.Learner
-	claim   Claim
+	claim   PermitState
 	knownBy set // those that have a note of its claim
 
 	// While it is asking.
@@ -66,7 +66,7 @@ type member struct {
 // snapshot is a Report that can be compared.
 type snapshot struct {
 	arrived, ready, changing, learner bool
-	claim                             Claim
+	claim                             PermitState
 	voters                            set
 	presence                          [maxMembers]Presence
 }
@@ -100,7 +100,7 @@ func (w *world) note(i, j int) Note {
 	m := &w.members[j]
 	n := Note{Notice: Notice{Learner: m.learner}, Current: i == j || (m.link == connected && w.members[i].link == connected)}
 	if i == j || m.knownBy.has(i) {
-		n.Claim = m.claim
+		n.Permit = m.claim
 	}
 	return n
 }
@@ -142,7 +142,7 @@ func (b *scratch) report(i int, s *snapshot) *Report {
 			voters = append(voters, Voter{ID: uint64(j), Name: names[j], Presence: s.presence[j]})
 		}
 	}
-	b.reports[i] = Report{Notice: Notice{Claim: s.claim, Learner: s.learner}, Ready: s.ready, Changing: s.changing, Voters: voters}
+	b.reports[i] = Report{Notice: Notice{Permit: s.claim, Learner: s.learner}, Ready: s.ready, Intact: true, Changing: s.changing, Voters: voters}
 	return &b.reports[i]
 }
 

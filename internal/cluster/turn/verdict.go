@@ -79,7 +79,7 @@ var (
 )
 
 // obstacle returns the zero value for Unclaimed.
-func (c Claim) obstacle(name string) Obstacle {
+func (c PermitState) obstacle(name string) Obstacle {
 	if c == Unclaimed {
 		return Obstacle{}
 	}
@@ -110,13 +110,13 @@ func (v *Verdict) Export(name string) health.StopVerdict {
 	for _, x := range v.Obstacles {
 		text := x.String()
 		if !v.Yes() && x.Detail == claimWords[Granted] { // the time that is left would make each reason a new one
-			text += " (until it restarts, or for 5 minutes after its last yes)"
+			text += " (until it restarts, or for 5 minutes after its last permission)"
 		}
 		obstacles = append(obstacles, text)
 	}
 	if !v.Yes() {
 		out.Reason, out.AllStopping = strings.Join(obstacles, ", and "), v.AllAsk
-		out.Hint = "The parameter force overrides this no, as does coord members may-stop --force."
+		out.Hint = "The parameter force overrides this refusal, as does coord members may-stop --force."
 		return out
 	}
 	out.Reason = yesWords[v.Cause] + v.Detail

@@ -4,14 +4,14 @@ import "github.com/coord-kv/coord/op/wire"
 
 // Append encodes the notice.
 func (n Notice) Append(b []byte) []byte {
-	b = wire.Uint(b, uint64(n.Claim))
+	b = wire.Uint(b, uint64(n.Permit))
 	b = wire.Uint(b, uint64(n.Wish))
 	return wire.Bool(b, n.Learner)
 }
 
 // DecodeNotice is the inverse of Notice.Append.
 func DecodeNotice(r *wire.Reader) Notice {
-	return Notice{Claim: upTo(r, Stopping), Wish: upTo(r, Leave), Learner: r.Bool()}
+	return Notice{Permit: upTo(r, Stopping), Wish: upTo(r, Leave), Learner: r.Bool()}
 }
 
 // Append encodes the report.

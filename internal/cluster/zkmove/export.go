@@ -67,8 +67,7 @@ func Export(ctx context.Context, m *fsm.Machine, to Dirs, o ExportOptions) (stri
 	if err := e.inspectNodes(); err != nil {
 		return "", nil, err
 	}
-	// No client has seen a zxid of the next epoch. ZooKeeper takes servers with the same zxid for equal, so that of a later export is higher.
-	e.Zxid = m.Zxid() + 1<<32
+	e.Zxid = ExportedZxid(m.Zxid())
 	if holdsAll := e.finish(); !holdsAll && !o.Force {
 		return "", &e.Report, &Error{"", -1, "ZooKeeper can't hold all of the data", "change what the report lists, or accept it with --force"}
 	}
@@ -91,6 +90,10 @@ func Export(ctx context.Context, m *fsm.Machine, to Dirs, o ExportOptions) (stri
 	e.finish()
 	return name, &e.Report, nil
 }
+
+// ExportedZxid returns the zxid of the snapshot of a state. No client has seen a zxid of the next epoch. ZooKeeper takes servers with the
+// same zxid for equal, so that of a later export is higher.
+func ExportedZxid(state op.Zxid) op.Zxid { return state + 1<<32 }
 
 // export is one export.
 type export struct {

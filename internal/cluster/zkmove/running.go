@@ -4,8 +4,10 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,35 +20,62 @@ func (d Dirs) Runs() (bool, error) { return d.process() != "", nil }
 
 // Runs reports whether the voter runs. Its port also shows a server within another program that hasn't written since its start.
 func (v *Voter) Runs() (bool, error) {
-	if listens(v.ports[v.ID]) {
+	if !v.isStandalone() {
+		return len(listeners(v.ports[v.ID].election)) > 0 || v.process() != "", nil
+	}
+	if v.process() != "" {
 		return true, nil
 	}
-	return v.Dirs.Runs()
+	// It listens only for clients, and coord takes that port over.
+	_, port := v.clientAddress()
+	n, _ := strconv.Atoi(port)
+	return slices.ContainsFunc(listeners(n), func(at netip.AddrPort) bool { return !isCoord(at.String()) }), nil
 }
 
-// listens reports whether a socket of this machine listens at a TCP port. A connection wouldn't tell: a proxy may accept it, or a
-// firewall delay it while the service is down.
-func listens(port int) bool {
-	return slices.ContainsFunc([]string{"/proc/net/tcp", "/proc/net/tcp6"}, func(table string) bool {
-		f, err := os.Open(table)
-		if err != nil { // not Linux, or no IPv6
-			return false
+// Leads reports whether the voter is the leader of an ensemble, which alone listens for followers. With leaderServes=no, its client
+// port responds like that of a server without a quorum.
+func (v *Voter) Leads() bool { return len(listeners(v.ports[v.ID].quorum)) > 0 }
+
+// listeners returns an address for each socket of this machine that listens at a TCP port. A connection wouldn't tell: a proxy may
+// accept it, or a firewall delay it while the service is down.
+func listeners(port int) []netip.AddrPort {
+	return append(listenersIn("/proc/net/tcp", port), listenersIn("/proc/net/tcp6", port)...)
+}
+
+func listenersIn(table string, port int) (all []netip.AddrPort) {
+	f, err := os.Open(table)
+	if err != nil { // not Linux, or no IPv6
+		return nil
+	}
+	defer f.Close()
+	const listening = "0A"
+	rows := bufio.NewScanner(f)
+	rows.Scan() // the heading
+	for rows.Scan() {
+		row := strings.Fields(rows.Text())
+		if len(row) < 4 || row[3] != listening { // the listeners come first, and thousands of connections may follow
+			break
 		}
-		defer f.Close()
-		const listening = "0A"
-		rows := bufio.NewScanner(f)
-		rows.Scan() // the heading
-		for rows.Scan() {
-			row := strings.Fields(rows.Text())
-			if len(row) < 4 || row[3] != listening { // the listeners come first, and thousands of connections may follow
-				break
-			}
-			if strings.HasSuffix(row[1], fmt.Sprintf(":%04X", port)) {
-				return true
-			}
+		if host, ok := strings.CutSuffix(row[1], fmt.Sprintf(":%04X", port)); ok {
+			all = append(all, netip.AddrPortFrom(kernelAddress(host), uint16(port)))
 		}
-		return false
-	})
+	}
+	return all
+}
+
+// kernelAddress parses an address in /proc/net, which consists of words of 32 bits in the machine's byte order.
+func kernelAddress(text string) netip.Addr {
+	var raw []byte
+	for ; len(text) >= 8; text = text[8:] {
+		word, _ := strconv.ParseUint(text[:8], 16, 32)
+		raw = binary.NativeEndian.AppendUint32(raw, uint32(word))
+	}
+	addr, _ := netip.AddrFromSlice(raw)
+	addr = addr.Unmap()
+	if addr.IsUnspecified() { // Go and Java accept IPv4 on such a socket of either kind
+		return netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	}
+	return addr
 }
 
 // running describes the server that runs on the directories, or returns "". The port shows one in another container or system too.

@@ -2,6 +2,7 @@ package zkmove
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -63,12 +64,56 @@ func TestRuns(t *testing.T) {
 func TestEmbeddedVoterRuns(t *testing.T) {
 	for _, line := range []string{"h:1:%d", "[::1]:1:%d:participant;2181", "h:1:%d|h2:1:2"} {
 		ln := must(net.Listen("tcp", "127.0.0.1:0"))
-		v := &Voter{ID: 2, ports: map[uint64]int{}}
+		v := &Voter{ID: 2, ports: map[uint64]serverPorts{}}
 		err := v.addServers(map[string]string{"server.1": "h:1:2", "server.2": fmt.Sprintf(line, ln.Addr().(*net.TCPAddr).Port)})
 		before := must(v.Runs())
 		ln.Close()
 		if after := must(v.Runs()); err != nil || !before || after {
 			t.Errorf("%s: %v; it runs: %t, and after its stop: %t", line, err, before, after)
+		}
+	}
+}
+
+func voterOf(t *testing.T, config string) *Voter {
+	dir := t.TempDir()
+	must(0, os.WriteFile(filepath.Join(dir, "myid"), []byte("1"), 0o600))
+	must(0, os.WriteFile(filepath.Join(dir, "zoo.cfg"), []byte(config+"\ndataDir="+dir), 0o600))
+	return must(ReadVoter(filepath.Join(dir, "zoo.cfg")))
+}
+
+func TestStandaloneVoterIsNotCoord(t *testing.T) {
+	for response, runs := range map[string]bool{
+		"Environment:\nzookeeper.version=3.9.5-coord-v1.2\n":                           false,
+		"Environment:\nzookeeper.version=3.8.0\njava.class.path=/opt/to-coord/a.jar\n": true,
+		"envi is not executed because it is not in the whitelist.\n":                   true,
+		"": true,
+	} {
+		for _, c := range [][2]string{{"127.0.0.1:0", "clientPort=%d"}, {"127.0.0.2:0", "server.1=h:1:2;%d"}} {
+			ln := must(net.Listen("tcp", c[0]))
+			go func() {
+				if conn, err := ln.Accept(); err == nil {
+					io.ReadFull(conn, make([]byte, 4))
+					io.WriteString(conn, response)
+					conn.Close()
+				}
+			}()
+			v := voterOf(t, fmt.Sprintf(c[1], ln.Addr().(*net.TCPAddr).Port))
+			got := must(v.Runs())
+			ln.Close()
+			if after := must(v.Runs()); got != runs || after {
+				t.Errorf("%s responds with %q: Runs is %t, and after its end %t; want %t and false", c[0], response, got, after, runs)
+			}
+		}
+	}
+}
+
+func TestLeads(t *testing.T) {
+	ln := must(net.Listen("tcp", "127.0.0.1:0"))
+	defer ln.Close()
+	for line, want := range map[string]bool{"h:%d:2": true, "h:2:%d": false} {
+		v := voterOf(t, fmt.Sprintf("server.2=h:3:4\nserver.1="+line, ln.Addr().(*net.TCPAddr).Port))
+		if got := v.Leads(); got != want {
+			t.Errorf("with a listener at %s: Leads is %t, want %t", line, got, want)
 		}
 	}
 }

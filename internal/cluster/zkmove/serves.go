@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"regexp"
-	"strings"
 	"time"
 )
 
@@ -17,10 +16,33 @@ type Service struct {
 	Mode string `json:"mode"` // such as leader
 }
 
-var modeLine = regexp.MustCompile(`(?m)^Mode: (leader|follower|observer|standalone)$`)
+var (
+	modeLine     = regexp.MustCompile(`(?m)^Mode: (leader|follower|observer|standalone)$`)
+	coordVersion = regexp.MustCompile(`(?m)^(Zookeeper version: |zookeeper\.version=).*-coord`)
+)
 
 // Ask returns the service at an address. A server that has no quorum, or only takes reads, is an error. secure may be nil.
 func Ask(ctx context.Context, addr string, secure *tls.Config) (Service, error) {
+	text, err := sendWord(ctx, addr, secure, "srvr") // which every server allows
+	switch mode := modeLine.FindSubmatch(text); {
+	case mode != nil && coordVersion.Match(text):
+		return Service{"coord", string(mode[1])}, nil
+	case mode != nil:
+		return Service{"zookeeper", string(mode[1])}, nil
+	case err != nil:
+		return Service{}, err
+	}
+	return Service{}, errors.New("the port is open, but its server has no quorum, or isn't ready")
+}
+
+// isCoord reports whether a member of coord responds at an address, with or without a quorum.
+func isCoord(addr string) bool {
+	text, _ := sendWord(context.Background(), addr, nil, "envi") // what doesn't respond may be ZooKeeper
+	return coordVersion.Match(text)
+}
+
+// sendWord returns the response to a four-letter word.
+func sendWord(ctx context.Context, addr string, secure *tls.Config, word string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	dial := new(net.Dialer).DialContext
@@ -29,21 +51,11 @@ func Ask(ctx context.Context, addr string, secure *tls.Config) (Service, error) 
 	}
 	conn, err := dial(ctx, "tcp", addr)
 	if err != nil {
-		return Service{}, err
+		return nil, err
 	}
 	defer conn.Close()
 	end, _ := ctx.Deadline()
 	conn.SetDeadline(end)
-	io.WriteString(conn, "srvr") // which every server allows; the read fails too if this fails
-	text, err := io.ReadAll(io.LimitReader(conn, 4096))
-	first, _, _ := strings.Cut(string(text), "\n")
-	switch mode := modeLine.FindSubmatch(text); {
-	case mode != nil && strings.Contains(first, "-coord"):
-		return Service{"coord", string(mode[1])}, nil
-	case mode != nil:
-		return Service{"zookeeper", string(mode[1])}, nil
-	case err != nil:
-		return Service{}, err
-	}
-	return Service{}, errors.New("the port is open, but its server has no quorum, or isn't ready")
+	io.WriteString(conn, word) // the read fails too if this fails
+	return io.ReadAll(io.LimitReader(conn, 4096))
 }

@@ -26,20 +26,26 @@ type Voter struct {
 	Needed  int      // so many of them overlap every quorum
 	highest uint64   // myid, including observers
 
-	ports map[uint64]int // by myid, one at which the server listens whenever it runs
+	ports map[uint64]serverPorts // by myid
 }
+
+// serverPorts are those at which a server of an ensemble listens for the others: while it leads, and whenever it runs.
+type serverPorts struct{ quorum, election int }
+
+// isStandalone reports whether the server holds no elections, and needs no myid.
+func (v *Voter) isStandalone() bool { return len(v.Voters) == 1 && v.highest == v.Voters[0] }
 
 // ReadVoter reads a zoo.cfg, and the files that it refers to.
 func ReadVoter(config string) (*Voter, error) {
 	info, err := os.Stat(config)
 	if err == nil && info.IsDir() {
-		return nil, &Error{config, -1, "it is a directory", "name zoo.cfg, because a standby needs the list of servers"}
+		return nil, &Error{config, -1, "it is a directory", "name zoo.cfg, because it has the list of servers"}
 	}
 	values, err := readProperties(config)
 	if err != nil {
 		return nil, err
 	}
-	v := &Voter{Config: config, ports: map[uint64]int{}}
+	v := &Voter{Config: config, ports: map[uint64]serverPorts{}}
 	v.Dirs, err = Locate(config, "")
 	if err != nil {
 		return nil, err
@@ -62,9 +68,8 @@ func ReadVoter(config string) (*Voter, error) {
 	}
 	v.ID, err = v.myid()
 	switch {
-	case len(v.Voters) == 1 && v.highest == v.Voters[0]: // which needs no myid
+	case v.isStandalone():
 		v.ID = v.highest
-		v.ports[v.ID], _ = strconv.Atoi(v.options()["clientPort"]) // it holds no elections
 	case err != nil:
 		return nil, err
 	case !slices.Contains(v.Voters, v.ID):
@@ -73,8 +78,8 @@ func ReadVoter(config string) (*Voter, error) {
 	return v, nil
 }
 
-// electionPort matches the end of the first address in a line such as host:2888:3888:participant|host2:2888:3888.
-var electionPort = regexp.MustCompile(`:\d+:(\d+)(?::[a-zA-Z]+)?\s*(?:\||$)`)
+// addressEnd matches the end of the first address in a line such as host:2888:3888:participant|host2:2888:3888.
+var addressEnd = regexp.MustCompile(`:(\d+):(\d+)(?::[a-zA-Z]+)?\s*(?:\||$)`)
 
 func (v *Voter) addServers(values map[string]string) error {
 	groups := false
@@ -85,13 +90,15 @@ func (v *Voter) addServers(values map[string]string) error {
 			continue
 		}
 		id, err := strconv.ParseUint(number, 10, 64)
-		if err != nil || id > highestServer {
-			return &Error{v.Config, -1, fmt.Sprintf("%s has no id from 0 to %d", key, highestServer), "use the import without --standby"}
+		if err != nil {
+			return &Error{v.Config, -1, key + " has no id of 0 or more", "correct that line, or import the files without move.sh and without --standby"}
 		}
 		v.highest = max(v.highest, id)
 		addresses, _, _ := strings.Cut(value, ";")
-		if m := electionPort.FindStringSubmatch(addresses); m != nil {
-			v.ports[id], _ = strconv.Atoi(m[1])
+		if m := addressEnd.FindStringSubmatch(addresses); m != nil {
+			quorum, _ := strconv.Atoi(m[1])
+			election, _ := strconv.Atoi(m[2])
+			v.ports[id] = serverPorts{quorum, election}
 		}
 		if !isObserver(value) {
 			v.Voters = append(v.Voters, id)
@@ -139,6 +146,9 @@ func (v *Voter) epoch() (uint64, error) {
 }
 
 func (v *Voter) read(j *job) error {
+	if v.highest > highestServer {
+		return &Error{v.Config, -1, fmt.Sprintf("server.%d has no id from 0 to %d", v.highest, highestServer), "use the import without a standby"}
+	}
 	j.Running = true
 	err := v.Dirs.read(j)
 	if err != nil {

@@ -588,7 +588,7 @@ func TestReadVoter(t *testing.T) {
 		"dynamicConfigFile=next": "2 of [1 2 3 5], 3 needed",
 		trialCfg + "group.1=1:2\ngroup.2=3\nweight.1=0":                          "2 of [1 2 3], 3 needed",
 		"server.1=a:1:2\nserver.2=b:1:2:OBSERVER|c:1:2:OBSERVER\nserver.3=c:1:2": "server 2 is none of the voters [1 3]",
-		trialCfg + "server.200=e:1:2":                                            "server.200 has no id from 0 to 126",
+		trialCfg + "server.200=e:1:2":                                            "2 of [1 2 3 200], 3 needed",
 	} {
 		dir := t.TempDir()
 		for name, text := range map[string]string{"zoo.cfg": cfg + "\ndataDir=" + dir, "myid": "2\r\n", "next": trialCfg + "server.5=e:1:2"} {
@@ -602,6 +602,15 @@ func TestReadVoter(t *testing.T) {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q: %s", cfg, got)
 		}
+	}
+}
+
+func TestStandbyNeedsLowIDs(t *testing.T) {
+	s := newTrial(t, 1).servers[0]
+	must(0, os.WriteFile(s.Config, append(must(os.ReadFile(s.Config)), "\nserver.200=e:1:2"...), 0o600))
+	_, _, err := Import(t.Context(), must(ReadVoter(s.Config)), Options{})
+	if want := "server.200 has no id from 0 to 126"; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("Import: %v, want %q", err, want)
 	}
 }
 

@@ -65,7 +65,7 @@ type Guard struct {
 // New returns a guard.
 func New(c Config) *Guard {
 	g := &Guard{cfg: c}
-	g.selector = audit.Selector{Writes: c.AuditWrites, Owner: g.owner}
+	g.selector = audit.Selector{Writes: c.AuditWrites, Owner: g.owner, IsTTL: g.isTTL}
 	return g
 }
 
@@ -110,7 +110,7 @@ var unloaded = fsm.New().Access()
 // Current returns the newest accounts and rules that the member has, without waiting. A member that can, provides them
 // even if it doesn't serve: operators need its status most when there is no leader.
 func (g *Guard) Current() *fsm.Access {
-	if m, ok := g.cfg.Member.(interface{ Access() *fsm.Access }); ok {
+	if m, ok := g.cfg.Member.(frontend.AccessProvider); ok {
 		return cmp.Or(m.Access(), unloaded)
 	}
 	if v := g.stateNow(); v != nil {

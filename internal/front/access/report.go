@@ -50,6 +50,15 @@ func (g *Guard) owner(path string) op.SessionID {
 	return 0
 }
 
+func (g *Guard) isTTL(path string) bool {
+	v := g.stateNow()
+	if v == nil {
+		return false
+	}
+	stat := v.Read(&op.Exists{Path: path}, []op.Identity{op.Super}).Stat
+	return stat != nil && stat.Kind == op.TTL
+}
+
 // End records the result. It may block. w may be nil.
 func (w *Write) End(res *op.Result) {
 	if w == nil || isRefusal(res.Err) { // Failed records that

@@ -42,6 +42,7 @@ const deleteRecursive = "delete_recursive"
 type Selector struct {
 	Writes bool                           // all writes, not only those that affect security or other clients
 	Owner  func(path string) op.SessionID // of an ephemeral node before the request; 0 for other nodes
+	IsTTL  func(path string) bool         // before the request
 }
 
 // Actions returns the actions among operations that are executed in a session, which may be 0.
@@ -62,7 +63,7 @@ func (s *Selector) action(session op.SessionID, o op.Op) (a Action, recorded boo
 		a.Detail = entries(x.ACL)
 		recorded = s.Writes || (len(x.ACL) > 0 && !slices.Equal(x.ACL, op.OpenACL))
 	case *op.Set:
-		a.Path, recorded = x.Path, s.Writes
+		return s.change(session, x)
 	case *op.RaiseSequence:
 		a.Path, a.Detail = x.Path, fmt.Sprint("next=", x.Next)
 	case *op.Receive:
@@ -106,11 +107,24 @@ func (s *Selector) action(session op.SessionID, o op.Op) (a Action, recorded boo
 	return a, recorded
 }
 
+// change recognises a transfer by its effect: a write to the node of another session's candidate asks a leader to resign.
+func (s *Selector) change(session op.SessionID, x *op.Set) (Action, bool) {
+	if scheme, _ := locknode.SchemeOf(x.Path); scheme == "curator-latch" {
+		if owner := s.Owner(x.Path); owner != 0 && owner != session {
+			return Action{"transfer_election", op.Parent(x.Path), owner.String()}, true
+		}
+	}
+	return Action{Op: x.Verb().String(), Path: x.Path}, s.Writes
+}
+
 // deletion recognises a broken lock by its effect, so the record doesn't depend on the route or client that was used.
 func (s *Selector) deletion(session op.SessionID, x *op.Delete) (Action, bool) {
-	if scheme, _ := locknode.SchemeOf(x.Path); scheme != "" || locknode.Slots(x.Path) > 0 {
+	if scheme, _ := locknode.SchemeOf(x.Path); scheme != "" || locknode.Slots(x.Path) > 0 || op.Base(x.Path) == locknode.MinHold {
 		if owner := s.Owner(x.Path); owner != 0 && owner != session {
 			return Action{"break_lock", op.Parent(x.Path), owner.String()}, true
+		}
+		if session == 0 && s.IsTTL(x.Path) { // a delay or a minimum hold; the next holder deletes those in its session
+			return Action{Op: "break_lock", Path: op.Parent(x.Path)}, true
 		}
 	}
 	if x.Recursive {

@@ -126,9 +126,13 @@ func (a *response) service(ctx context.Context, what subject) error {
 	if err != nil {
 		return err
 	}
+	// NXDOMAIN also denies all names below (RFC 8020), and a resolver that minimizes its queries stops there.
+	isParent := slices.ContainsFunc(list, func(x discovery.Instance) bool { return hasTagBelow(x, what.tag) })
 	list = slices.DeleteFunc(list, func(x discovery.Instance) bool { return what.tag != "" && !hasTag(x, what.tag) })
 	if len(list) == 0 {
-		a.m.Rcode = dns.RcodeNameError
+		if !isParent {
+			a.m.Rcode = dns.RcodeNameError
+		}
 		return nil
 	}
 	a.minimal(what.kind)
@@ -171,6 +175,11 @@ func (a *response) addresses(ctx context.Context, list []discovery.Instance) {
 // hasTag reports whether the instance has the tag. It ignores case, as always in DNS.
 func hasTag(x discovery.Instance, tag string) bool {
 	return slices.ContainsFunc(x.Tags, func(t string) bool { return strings.EqualFold(t, tag) })
+}
+
+// hasTagBelow reports whether the instance has a tag with further labels before these, which are in lower case.
+func hasTagBelow(x discovery.Instance, labels string) bool {
+	return slices.ContainsFunc(x.Tags, func(t string) bool { return strings.HasSuffix(strings.ToLower(t), "."+labels) })
 }
 
 // srv adds the SRV record of an instance, and its address record. It leaves out an instance whose address isn't a valid

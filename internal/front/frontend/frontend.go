@@ -21,12 +21,10 @@ package frontend
 
 import (
 	"cmp"
-	"fmt"
 	"log/slog"
 	"runtime"
 	"sync"
 
-	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/protocol/budget"
 	"github.com/coord-kv/coord/op"
 )
@@ -34,18 +32,17 @@ import (
 // Config is what a Frontend is made of.
 type Config struct {
 	Backend Backend // may be nil
+	Budget  budget.Budget
 
 	// What one client alone may use. All clients together may use twice that, and no client more than what is still free.
-	Conns             int   // connections
-	Requests          int   // requests in progress, and as many whose body hasn't arrived
-	Polls             int   // requests that wait for an event or a lock, and event streams
-	Watches           int   // watches of WebSocket connections
-	ZooKeeperWatches  int   // 0 for as many as the memory allows
-	PipelinedRequests int   // requests in progress on connections that have many, beyond the first of each
-	BodyBytes         int64 // requests in memory; at most a sixteenth of the memory for all clients
-	AnswerBytes       int64 // large responses in memory that clients haven't read; at most a sixteenth likewise
-	ConnRate          int   // new connections of one client each second while others are connected; 0 for no limit
-	ConnsPerIP        int   // connections of one client even if more are free; 0 for no such limit
+	Conns             int // connections
+	Requests          int // requests in progress, and as many whose body hasn't arrived
+	Polls             int // requests that wait for an event or a lock, and event streams
+	Watches           int // watches of WebSocket connections
+	ZooKeeperWatches  int // 0 for as many as the memory allows
+	PipelinedRequests int // requests in progress on connections that have many, beyond the first of each
+	ConnRate          int // new connections of one client each second while others are connected; 0 for no limit
+	ConnsPerIP        int // connections of one client even if more are free; 0 for no such limit
 
 	Super        string   // digest identity, or sasl:NAME, that may do everything; "" for none
 	AllowedHosts []string // see [Frontend.AllowsHost]
@@ -78,10 +75,14 @@ type Frontend struct {
 	// clusters need many of each.
 	Memory *Pool
 
+	// What keeps sessions alive, frees something or serves the operator must get through when the pools above are full.
+	Spare Spare // its connections
+	Vital *Pool // its requests that have no room in Requests or Uploads
+
 	OldStates OldStates
 
 	exempt    []*Pool       // that don't count in Memory
-	member    staleReporter // may be nil
+	member    StaleReporter // may be nil
 	super     string
 	hosts     hostList
 	catchUp   chan struct{} // has a place for each processor that may do such work
@@ -91,20 +92,18 @@ type Frontend struct {
 
 const (
 	scrapesAlone = 4
-	connBytes    = 32 << 10 // memory of a connection whose request header is arriving
-	usefulBytes  = 64 << 10 // a new client must be able to send a request of this size
+	vitalAlone   = 1024
 )
 
 // New returns a Frontend.
 func New(c Config) *Frontend {
-	bytes := func(alone int64) int64 { return min(2*alone, memory.Available()/16) }
 	count := func(alone int) int64 { return 2 * int64(alone) }
-	b := budget.Of(memory.Available())
+	b := c.Budget
 	f := &Frontend{
 		Memory: &Pool{Name: "memory_bytes", Unit: "bytes for connections, watches and waiting requests", Total: b.Clients,
 			Advice: "close some, or give the member more memory"},
 
-		Conns:     &Pool{Name: "connections", Unit: "connections", Option: "max-connections", Total: min(count(c.Conns), memory.Available()/connBytes), Max: int64(c.ConnsPerIP), MaxOption: "max-connections-per-ip", Rate: c.ConnRate},
+		Conns:     &Pool{Name: "connections", Unit: "connections", Option: "max-connections", Total: min(count(c.Conns), b.Connections()), Max: int64(c.ConnsPerIP), MaxOption: "max-connections-per-ip", Rate: c.ConnRate},
 		Uploads:   &Pool{Name: "uploads", Unit: "requests with unfinished bodies", Option: "max-requests", Total: count(c.Requests)},
 		Requests:  &Pool{Name: "requests", Unit: "requests in progress", Option: "max-requests", Total: count(c.Requests)},
 		Polls:     &Pool{Name: "polls", Unit: "waiting requests and event streams", Option: "max-watches", Total: count(c.Polls)},
@@ -112,13 +111,14 @@ func New(c Config) *Frontend {
 		Watches:   &Pool{Name: "subscriptions", Unit: "watches on connections", Option: "max-subscriptions", Total: count(c.Watches)},
 		Pipelined: &Pool{Name: "ws_requests", Unit: "pipelined requests", Total: count(c.PipelinedRequests)},
 		Renewals:  &Pool{Name: "lease_keepalives", Unit: "unconfirmed keep-alives of leases", Total: count(c.PipelinedRequests)},
-		Bodies:    &Pool{Name: "body_bytes", Unit: "bytes of request bodies", Option: "max-body-memory", Total: bytes(c.BodyBytes)},
-		Answers:   &Pool{Name: "answer_bytes", Unit: "bytes of responses that clients have not taken", Option: "max-answer-memory", Total: bytes(c.AnswerBytes)},
+		Bodies:    &Pool{Name: "body_bytes", Unit: "bytes of request bodies", Option: "max-body-memory", Total: b.Bodies},
+		Answers:   &Pool{Name: "answer_bytes", Unit: "bytes of responses that clients have not taken", Option: "max-answer-memory", Total: b.Answers},
 		Scrapes:   &Pool{Name: "scrapes", Unit: "requests of /metrics in progress", Total: 2 * scrapesAlone},
+		Vital:     &Pool{Name: "vital_requests", Unit: "releases and requests of operators beyond max-requests", Total: 2 * vitalAlone},
 
 		ZooKeeperWatches: &Pool{Name: "zk_watches", Unit: "watches of ZooKeeper clients", Option: "max-subscriptions",
-			Total: count(cmp.Or(c.ZooKeeperWatches, WatchesOf(b.Memory)))},
-		Notifications: &Pool{Name: "zk_notification_bytes", Unit: "bytes for unread notifications", Total: memory.Available() / 8},
+			Total: cmp.Or(count(c.ZooKeeperWatches), int64(WatchesOf(b.Memory)))},
+		Notifications: &Pool{Name: "zk_notification_bytes", Unit: "bytes for unread notifications", Total: b.Notifications()},
 
 		super: c.Super, hosts: newHostList(c.AllowedHosts), draining: make(chan struct{}),
 		catchUp: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)),
@@ -130,7 +130,11 @@ func New(c Config) *Frontend {
 	}
 	f.OldStates = OldStates{Limit: b.OldStates, backend: c.Backend, log: c.Logger, readers: map[*reader]struct{}{}}
 	f.SetPressure(budget.Roomy)
-	f.member, _ = c.Backend.(staleReporter)
+	if member, ok := c.Backend.(StateSizer); ok {
+		f.borrowFrom(member, b)
+	}
+	f.Spare.places = SparePlaces(int(f.Conns.Total))
+	f.member, _ = c.Backend.(StaleReporter)
 	for _, p := range f.Pools() {
 		p.Logger, p.Refused = c.Logger, func() { c.Refused("overload") }
 	}
@@ -142,7 +146,7 @@ func New(c Config) *Frontend {
 func (f *Frontend) Pools() []*Pool {
 	return []*Pool{
 		f.Conns, f.Uploads, f.Requests, f.Polls, f.Cleanups, f.Watches, f.Pipelined, f.Renewals, f.Bodies, f.Answers, f.Scrapes,
-		f.ZooKeeperWatches, f.Notifications, f.Memory,
+		f.ZooKeeperWatches, f.Notifications, f.Memory, f.Vital,
 	}
 }
 
@@ -190,9 +194,13 @@ type Check struct {
 	Failure string // "" if the condition is met
 }
 
-// Readiness returns the conditions for clients to use this member.
+// Readiness returns the conditions for clients to use this member. Full pools aren't among them: they fill on all members together,
+// and a load balancer would then pass on no keep-alive and no release.
 func (f *Frontend) Readiness(st *op.Status) []Check {
-	checks := []Check{{Name: "started"}, {Name: "leader"}, {Name: "serving", Failure: f.refusesAll()}}
+	checks := []Check{{Name: "started"}, {Name: "leader"}, {Name: "serving"}}
+	if f.IsDraining() {
+		checks[2].Failure = "shutting down"
+	}
 	switch {
 	case st.Ready:
 	case st.Readable || st.Differs: // it has served before
@@ -204,24 +212,4 @@ func (f *Frontend) Readiness(st *op.Status) []Check {
 		checks[1].Failure = "no leader is known"
 	}
 	return checks
-}
-
-// refusesAll returns why a new client would be refused, or "".
-func (f *Frontend) refusesAll() string {
-	if f.IsDraining() {
-		return "shutting down"
-	}
-	for _, p := range []*Pool{f.Conns, f.Requests, f.Uploads, f.Bodies} {
-		enough := int64(1)
-		if p == f.Bodies {
-			enough = min(usefulBytes, p.Alone())
-		}
-		if p.Share() < enough {
-			return fmt.Sprintf("no more %s are possible (option %s)", p.Unit, p.Option)
-		}
-	}
-	if m := f.Conns.Memory; m != nil && !m.hasRoomForConn(HTTPConnBytes) {
-		return "the memory for connections is used up"
-	}
-	return ""
 }

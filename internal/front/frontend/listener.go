@@ -14,8 +14,8 @@ import (
 	"github.com/coord-kv/coord/internal/base/wakeup"
 )
 
-// Listener accepts the connections of clients that may have one more. It closes the others at once instead of leaving them in
-// the kernel's queue: there they would look like a broken network, and slow clients could keep everybody else out.
+// Listener accepts the connections of clients that may have one more. It gives the others a spare place, or closes them at once.
+// In the kernel's queue, they would look like a broken network, and slow clients could keep everybody else out.
 //
 // If Conns has a Rate, the connections of a faster client wait here, unread, in a line with one goroutine. Pausing between two accepts
 // would delay the other clients too, because the kernel has one queue for all.
@@ -24,8 +24,8 @@ type Listener struct {
 	Conns *Pool
 	Bytes int64 // that a connection without TLS takes of Conns.Memory
 
-	Refuse       func(conn net.Conn, err error) // sends err to a refused client; may be nil
-	ReadFirst    bool                           // Refuse waits for the client's first bytes, see refuse
+	Spare        *Spare                         // for connections beyond the limits, see Conn.Refusal; may be nil
+	Refuse       func(conn net.Conn, err error) // is called before a connection is closed for lack of a place; may be nil
 	Inspect      func(conn net.Conn, b []byte)  // sees the first bytes that a connection reads; may be nil
 	Count        func(by int)                   // counts open connections; may be nil
 	WriteTimeout time.Duration                  // of each write; 0 for none
@@ -36,8 +36,6 @@ type Listener struct {
 	ready chan accepted
 	open  context.Context // ends when the listener is closed
 	close context.CancelFunc
-
-	refusing atomic.Int32 // refused connections that wait for their first bytes
 
 	mu    sync.Mutex
 	lines map[Client]*line // of the clients that have to wait
@@ -117,7 +115,7 @@ func (l *Listener) serveLine(client Client, q *line, wait time.Duration) {
 	for {
 		wakeup.Sleep(l.open, wait)
 		l.mu.Lock()
-		c := q.next(hungUp, l.Conns.Rate)
+		c := q.next(isOver, l.Conns.Rate)
 		last := q.empty()
 		if last {
 			delete(l.lines, client)
@@ -130,6 +128,15 @@ func (l *Listener) serveLine(client Client, q *line, wait time.Duration) {
 			return
 		}
 	}
+}
+
+// isOver reports whether the client of a *[Conn] has hung up, or the connection has lost its spare place.
+func isOver(conn net.Conn) bool {
+	c := conn.(*Conn)
+	c.mu.Lock()
+	closed := c.closed
+	c.mu.Unlock()
+	return closed || hungUp(c)
 }
 
 // hungUp is a variable for tests, whose connections have no sockets.
@@ -159,8 +166,12 @@ func (l *Listener) accept() (net.Conn, error) {
 			return nil, err
 		}
 		client := ClientAt(AddrOf(c.RemoteAddr()))
-		if err := l.take(client); err != nil {
-			l.refuse(c, err)
+		refusal := l.take(client)
+		if refusal != nil && l.Spare == nil {
+			if l.Refuse != nil {
+				l.Refuse(c, refusal)
+			}
+			c.Close()
 			continue
 		}
 		l.count(1)
@@ -168,7 +179,11 @@ func (l *Listener) accept() (net.Conn, error) {
 		if l.LossTimeout > 0 {
 			detectLoss(c, l.LossTimeout)
 		}
-		return &Conn{Conn: c, Client: client, listener: l, bytes: l.Bytes}, nil
+		conn := &Conn{Conn: c, Client: client, Refusal: refusal, listener: l, bytes: l.Bytes}
+		if refusal != nil {
+			l.Spare.add(conn)
+		}
+		return conn, nil
 	}
 }
 
@@ -183,35 +198,6 @@ func (l *Listener) take(client Client) error {
 	return err
 }
 
-// A refused connection waits for its first bytes only briefly, and only while few do: it takes a file descriptor beyond the limit.
-const (
-	refusalWait = 250 * time.Millisecond
-	maxRefusing = 8
-)
-
-// refuse tells a client why it gets no connection, and closes it. Go's HTTP client discards a response that arrives before it has
-// sent its request, so its user would never see the reason.
-func (l *Listener) refuse(c net.Conn, err error) {
-	end := func() {
-		if l.Refuse != nil {
-			c.SetWriteDeadline(time.Now().Add(10 * time.Millisecond)) // a short text fits into the buffer of a new socket
-			l.Refuse(c, err)
-		}
-		c.Close()
-	}
-	if !l.ReadFirst || l.refusing.Load() >= maxRefusing {
-		end()
-		return
-	}
-	l.refusing.Add(1)
-	go func() {
-		defer l.refusing.Add(-1)
-		c.SetReadDeadline(time.Now().Add(refusalWait))
-		c.Read(make([]byte, 4096)) // a silent client gets the reason too
-		end()
-	}()
-}
-
 func (l *Listener) count(by int) {
 	if l.Count != nil {
 		l.Count(by)
@@ -222,6 +208,7 @@ func (l *Listener) count(by int) {
 type Conn struct {
 	net.Conn
 	Client   Client
+	Refusal  error // why it has only a spare place, and must be closed after one request; nil if it counts in the pools
 	listener *Listener
 	begun    atomic.Bool // input was seen
 
@@ -235,7 +222,7 @@ func (c *Conn) Resize(by int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	memory := c.listener.Conns.Memory
-	if c.closed || memory == nil {
+	if c.closed || memory == nil || c.Refusal != nil {
 		return
 	}
 	c.bytes += by
@@ -294,11 +281,19 @@ func (c *Conn) Close() error {
 	c.closed = true
 	c.mu.Unlock()
 	if wasOpen {
-		if memory := c.listener.Conns.Memory; memory != nil {
-			memory.Give(c.Client, c.bytes)
-		}
-		c.listener.Conns.Give(c.Client, 1)
+		c.free()
 		c.listener.count(-1)
 	}
 	return c.Conn.Close()
+}
+
+func (c *Conn) free() {
+	if c.Refusal != nil {
+		c.listener.Spare.remove(c)
+		return
+	}
+	if memory := c.listener.Conns.Memory; memory != nil {
+		memory.Give(c.Client, c.bytes)
+	}
+	c.listener.Conns.Give(c.Client, 1)
 }

@@ -5,7 +5,6 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 )
 
 // TestListener: a client that has too many connections gets a reason, and a closed connection makes room for another.
@@ -40,7 +39,7 @@ func TestListener(t *testing.T) {
 	refused := dial()
 	accepted := make(chan net.Conn)
 	go func() { accepted <- accept() }()
-	if text, _ := io.ReadAll(refused); string(text) != "overloaded: 127.0.0.1 has used up its share of 1 things at this member" {
+	if text, _ := io.ReadAll(refused); string(text) != "overloaded: 127.0.0.1 has reached its per-client limit of 1 things at this member" {
 		t.Errorf("the second connection got %q", text)
 	}
 	first.Close()
@@ -59,21 +58,17 @@ func TestListener(t *testing.T) {
 	}
 }
 
-// TestRefusalFollowsRequest: the reason comes after the client's first bytes, or after a moment if it sends none.
-func TestRefusalFollowsRequest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := &Listener{ReadFirst: true, Refuse: func(conn net.Conn, err error) { io.WriteString(conn, err.Error()) }}
-		for _, request := range []string{"GET", ""} {
-			client, server := net.Pipe()
-			l.refuse(server, io.ErrShortBuffer)
-			if request != "" {
-				if _, err := io.WriteString(client, request); err != nil {
-					t.Errorf("the connection ended before the request: %v", err)
-				}
-			}
-			if text, _ := io.ReadAll(client); string(text) != io.ErrShortBuffer.Error() {
-				t.Errorf("after %q, the client got %q", request, text)
-			}
+// TestSpareMakesRoom: a flood from one address closes its own connections, and otherwise the oldest one goes.
+func TestSpareMakesRoom(t *testing.T) {
+	l := &Listener{Spare: &Spare{places: 3}}
+	var conns []*Conn
+	for _, step := range []struct{ client, closes int }{{1, -1}, {2, -1}, {2, -1}, {2, 1}, {3, 2}, {4, 0}} {
+		end, _ := net.Pipe()
+		c := &Conn{Conn: end, Client: testClient(step.client), Refusal: io.ErrShortBuffer, listener: l}
+		conns = append(conns, c)
+		l.Spare.add(c)
+		if open := len(l.Spare.conns); open != min(len(conns), 3) || (step.closes >= 0 && !conns[step.closes].closed) {
+			t.Fatalf("after connection %d, %d are open; want connection %d closed", len(conns)-1, open, step.closes)
 		}
-	})
+	}
 }

@@ -21,12 +21,27 @@ const (
 	ZooKeeperWatchBytes = 200
 )
 
-// WatchesOf returns how many watches one ZooKeeper client may have on a member with this much memory. All clients together can fill
-// about a quarter of it.
+// WatchesOf returns how many watches of ZooKeeper's clients fit into a member with this much memory and no data.
 func WatchesOf(memory int64) int {
-	clients := budget.Of(memory).Clients
-	fit := (clients - forConnections(clients)) / 2 / ZooKeeperWatchBytes
-	return int(min(max(memory/1600, 250_000), fit, 100_000_000))
+	b := budget.Of(memory)
+	return int(min((b.Clients+b.Lendable(0))/ZooKeeperWatchBytes, 200_000_000))
+}
+
+// borrowFrom lets clients use the memory that the member's data leaves free. One client alone stays within the clients' own part, so
+// that its leak takes nothing from the data.
+func (f *Frontend) borrowFrom(member StateSizer, b budget.Budget) {
+	f.Memory.Lent = func() int64 { return b.Lendable(member.StateMemory()) }
+	f.Memory.Max = b.Clients - forConnections(b.Clients)
+}
+
+// Fullest returns the pool with the highest load, of those that clients fill again at another member if this one fails.
+func (f *Frontend) Fullest() (fullest *Pool, load float64) {
+	for _, p := range []*Pool{f.Memory, f.Conns, f.Polls, f.Watches, f.ZooKeeperWatches} {
+		if u := p.Usage(); u.Load >= load {
+			fullest, load = p, u.Load
+		}
+	}
+	return fullest, load
 }
 
 // forConnections returns the part of the pool Memory that only connections get. A client that leaks watches must still be able to
@@ -56,8 +71,8 @@ func (p *Pool) GiveWith(c Client, textBytes int) {
 // textCost counts a text twice: as it has arrived, and decoded.
 func textCost(bytes int) int64 { return 2 * int64(bytes) }
 
-// Exempt lets clients have what an option says, even if the budget has no room for that. They still give way while memory is
-// tight. It must be called before the first use.
+// Exempt lets clients have what an option says, even if the budget has no room for that. While memory is tight, they get only a
+// little more than they have. It must be called before the first use.
 func (f *Frontend) Exempt(option string) {
 	for _, p := range f.Pools() {
 		if p.Option == option && p.Memory != nil {
@@ -95,7 +110,7 @@ func (f *Frontend) SetPressure(pressure budget.Pressure) {
 		switch {
 		case p == f.Conns:
 		case tight:
-			p.withhold(p.Total, true)
+			p.stopGrowth(f.Memory.Total / 8 / p.UnitBytes)
 		default:
 			p.withhold(0, false)
 		}

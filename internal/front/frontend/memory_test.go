@@ -14,7 +14,8 @@ import (
 func small() *Frontend {
 	const many = 1_000_000
 	f := New(Config{
-		Conns: many, Requests: many, Polls: many, Watches: many, ZooKeeperWatches: many, BodyBytes: 1 << 20, AnswerBytes: 1 << 20,
+		Conns: many, Requests: many, Polls: many, Watches: many, ZooKeeperWatches: many,
+		Budget: budget.For(1<<30, budget.Options{Bodies: 1 << 20, Answers: 1 << 20}),
 		Logger: slog.New(slog.DiscardHandler), Refused: func(string) {},
 	})
 	f.Memory.Total = 8 << 20
@@ -88,11 +89,15 @@ func TestTightMemory(t *testing.T) {
 	if n, err := leak(f.Polls, 0); n != 2<<20/pollBytes || !strings.Contains(err.Error(), "nearly used up") {
 		t.Errorf("poll %d got %v; want the refusal after 2 MiB, with its reason", n, err)
 	}
-	if f.Watches.TryTake(modest, 1) || f.Bodies.TryTake(modest, 600<<10) || !f.Bodies.TryTake(modest, 400<<10) {
-		t.Error("want no more exempt watches, and half of the share of bodies")
+	if f.Watches.TryTake(leaking, 1) || !f.Watches.TryTake(modest, 500) {
+		t.Error("want no more exempt watches for the client that has the most, and some for another")
 	}
-	if why := f.refusesAll(); why != "" {
-		t.Errorf("the member isn't ready: %s", why)
+	f.SetPressure(budget.Tight)
+	if f.Watches.TryTake(modest, 100) {
+		t.Error("the next measurement has raised the limit of exempt watches")
+	}
+	if f.Bodies.TryTake(modest, 600<<10) || !f.Bodies.TryTake(modest, 400<<10) {
+		t.Error("want half of the share of bodies")
 	}
 	f.Bodies.Give(modest, 400<<10)
 	f.SetPressure(budget.Full)
@@ -100,7 +105,58 @@ func TestTightMemory(t *testing.T) {
 		t.Error("with full memory, want a quarter of the share of bodies")
 	}
 	f.SetPressure(budget.Roomy)
-	if !f.Watches.TryTake(modest, 1) || !f.Bodies.TryTake(modest, 600<<10) {
+	if !f.Watches.TryTake(leaking, 1) || !f.Bodies.TryTake(modest, 600<<10) {
 		t.Error("the limits haven't come back")
+	}
+}
+
+// sizedMember is a member whose state has this size.
+type sizedMember struct {
+	Backend
+	bytes int64
+}
+
+func (m *sizedMember) StateMemory() int64 { return m.bytes }
+
+// TestClientsBorrowFromData: clients get what the data leaves free, and keep it. Neither a leak nor a crowd takes all room for writes.
+func TestClientsBorrowFromData(t *testing.T) {
+	const mib = 1 << 20
+	b, member := budget.Of(1024*mib), new(sizedMember)
+	f := New(Config{Backend: member, Budget: b, Conns: 1000, Logger: slog.New(slog.DiscardHandler), Refused: func(string) {}})
+	fill := func(clients int) (used int64) {
+		for more := true; more; {
+			more = false
+			for i := range clients {
+				more = f.Memory.TryTake(testClient(i), mib) || more
+			}
+		}
+		return f.Memory.Usage().Used
+	}
+	if leaked := fill(1); b.Borrowed(leaked) != 0 {
+		t.Errorf("one client has %d MiB, of which %d are the data's", leaked/mib, b.Borrowed(leaked)/mib)
+	}
+	if err := (&Listener{Conns: f.Conns, Bytes: 2 * mib}).take(testClient(0)); err != nil {
+		t.Errorf("the leaking client can't connect: %v", err)
+	}
+	member.bytes = b.Data
+	if used := fill(200); used > b.Clients {
+		t.Errorf("beside the largest data, clients have %d MiB, want at most %d", used/mib, b.Clients/mib)
+	}
+	member.bytes = mib
+	used := fill(200)
+	if room := b.Data - b.Borrowed(used) - member.bytes; used < 450*mib || room < b.Data/8 {
+		t.Errorf("beside little data, clients have %d MiB and leave it %d; want 450, and an eighth of its part", used/mib, room/mib)
+	}
+	if pool, load := f.Fullest(); pool != f.Memory || load < 1 {
+		t.Errorf("the fullest pool is %s with the load %.2f, want the full memory", pool.Name, load)
+	}
+	member.bytes = b.Data / 4
+	if err := f.Memory.Take(modest, 1000); err == nil || !strings.Contains(err.Error(), "more memory") {
+		t.Errorf("after the data has grown, a new client got %v; want a refusal with advice", err)
+	}
+	member.bytes = 0
+	f.Memory.withhold(b.Clients/2, true) // as under pressure
+	if total := f.Memory.Usage().Total; total != b.Clients {
+		t.Errorf("under pressure, clients may have %d MiB, want only their own part", total/mib)
 	}
 }

@@ -24,6 +24,9 @@ type Pool struct {
 
 	MaxOption string // that sets Max
 
+	// Lent returns how much the pool has beyond Total at the moment. If that falls, clients keep what they have. It may be nil.
+	Lent func() int64
+
 	// Each unit also takes UnitBytes from Memory, which may be nil. Its lock comes after this pool's.
 	Memory    *Pool
 	UnitBytes int64
@@ -45,14 +48,22 @@ type Pool struct {
 	tight    bool  // because the member's memory is short
 }
 
-// shareLocked returns how much a client may hold that now holds that much. It is rounded up, so that the last one of
-// something can be taken.
-func (p *Pool) shareLocked(held int64) int64 { return p.shareOfLocked(p.Total-p.withheld, held) }
+// sizeLocked returns how much all clients may hold, with the withheld part. Nothing is lent while memory is tight.
+func (p *Pool) sizeLocked() int64 {
+	if p.Lent == nil || p.tight {
+		return p.Total
+	}
+	return p.Total + p.Lent()
+}
 
-func (p *Pool) shareOfLocked(total, held int64) int64 {
-	share := max(total-(p.used-held)+1, 0) / 2
+// shareLocked returns how much a client may hold that now holds that much.
+func (p *Pool) shareLocked(held int64) int64 { return p.shareWithLocked(0, held) }
+
+// shareWithLocked is shareLocked with that much of the withheld part. It is rounded up, so that the last one of something can be taken.
+func (p *Pool) shareWithLocked(extra, held int64) int64 {
+	share := max(p.sizeLocked()-p.withheld+extra-(p.used-held)+1, 0) / 2
 	if p.Max > 0 {
-		return min(share, p.Max)
+		return min(share, p.Max+extra)
 	}
 	return share
 }
@@ -76,7 +87,7 @@ func (p *Pool) TryTake(c Client, n int64) bool {
 func (p *Pool) takeForConn(c Client, n int64, force bool) error {
 	p.mu.Lock()
 	held := p.held[c]
-	ok := force || held+n <= p.shareOfLocked(p.Total, held)
+	ok := force || held+n <= p.shareWithLocked(p.withheld, held)
 	if ok {
 		p.takeLocked(c, n)
 	}
@@ -87,17 +98,19 @@ func (p *Pool) takeForConn(c Client, n int64, force bool) error {
 	return nil
 }
 
-// hasRoomForConn reports whether a client that holds nothing could take n for a connection.
-func (p *Pool) hasRoomForConn(n int64) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return n <= p.shareOfLocked(p.Total, 0)
-}
-
 func (p *Pool) withhold(n int64, tight bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.withheld, p.tight = n, tight
+}
+
+// stopGrowth withholds all but what is in use and room more. Until the next withhold, further calls change nothing.
+func (p *Pool) stopGrowth(room int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.tight {
+		p.withheld, p.tight = max(0, p.Total-p.used-room), true
+	}
 }
 
 func (p *Pool) takeLocked(c Client, n int64) {
@@ -124,6 +137,14 @@ func (p *Pool) Give(c Client, n int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.giveLocked(c, n)
+}
+
+// Move lets another client hold what one has taken. It ignores the share, because nothing more is in use. p must have no Memory.
+func (p *Pool) Move(from, to Client, n int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.giveLocked(from, n)
+	p.takeLocked(to, n)
 }
 
 func (p *Pool) giveLocked(c Client, n int64) {
@@ -164,7 +185,7 @@ func (p *Pool) refuse(c Client, n int64) error {
 	if held == 0 {
 		clients++
 	}
-	equal := (p.Total - p.withheld) / (clients + 1)
+	equal := (p.sizeLocked() - p.withheld) / (clients + 1)
 	if p.Max > 0 {
 		equal = min(equal, p.Max)
 	}
@@ -180,11 +201,11 @@ func (p *Pool) refuse(c Client, n int64) error {
 		p.Refused()
 	}
 	if log {
-		p.Logger.Warn("a client exceeds its share", "client", c.Value(), "resource", p.Name, "held", held, "share", share)
+		p.Logger.Warn("a client exceeds its per-client limit", "client", c.Value(), "resource", p.Name, "held", held, "share", share)
 	}
-	why := "other clients leave %s a share of %d %s at this member"
+	why := "other clients have used up the capacity, and leave %s a limit of %d %s at this member"
 	if own {
-		why = "%s has used up its share of %d %s at this member"
+		why = "%s has reached its per-client limit of %d %s at this member"
 	}
 	e := op.Errorf(op.Overloaded, why, c.Value(), share, p.Unit)
 	e.Limit, e.Have = share, held+n
@@ -221,7 +242,7 @@ const burst = 200 * time.Millisecond
 // alone harms nobody, and doesn't wait. What waits is held, so the share limits the delay.
 func (p *Pool) delay(c Client, now time.Time) (wait time.Duration) {
 	p.mu.Lock()
-	if len(p.held) > 1 {
+	if len(p.held) > 1 && p.held[c] > 0 { // a client in a spare place may hold nothing
 		if p.due == nil {
 			p.due = make(map[Client]time.Time)
 		}
@@ -239,15 +260,9 @@ func (p *Pool) delay(c Client, now time.Time) (wait time.Duration) {
 // Alone returns how much a client may hold if no other holds anything.
 func (p *Pool) Alone() int64 { return p.Total / 2 }
 
-// Share returns how much a client may take that holds nothing.
-func (p *Pool) Share() int64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.shareLocked(0)
-}
-
 // Usage is the state of a pool, for its metrics.
 type Usage struct {
+	Total   int64 // with what is lent
 	Used    int64
 	Largest int64 // what the client holds that holds most
 	Over    int64 // refusals because of the client's own use
@@ -256,17 +271,24 @@ type Usage struct {
 
 	Share      int64 // of the client that holds most
 	NearlyFull bool  // that client has 80 % of its share, or all clients have 80 % of the pool
+
+	// Load is the part of the pool that its clients need: at 1, the one that holds most is refused.
+	Load float64
 }
 
 // Usage returns the state of the pool.
 func (p *Pool) Usage() Usage {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	u := Usage{Used: p.used, Over: p.over, Full: p.full, Waits: p.waits}
+	u := Usage{Total: p.sizeLocked(), Used: p.used, Over: p.over, Full: p.full, Waits: p.waits}
 	for _, held := range p.held {
 		u.Largest = max(u.Largest, held)
 	}
 	u.Share = p.shareLocked(u.Largest)
-	u.NearlyFull = 5*u.Largest >= 4*u.Share || 5*u.Used >= 4*p.Total
+	u.NearlyFull = 5*u.Largest >= 4*u.Share || 5*u.Used >= 4*u.Total
+	u.Load = float64(u.Used+u.Largest) / float64(max(1, u.Total-p.withheld))
+	if p.Max > 0 {
+		u.Load = max(u.Load, float64(u.Largest)/float64(p.Max))
+	}
 	return u
 }

@@ -68,14 +68,14 @@ func TestShareRefusals(t *testing.T) {
 		return r.OwnUse, r.Err.Detail
 	}
 	takeAll(p, testClient(1))
-	if own, text := refusal(testClient(1)); !own || text != "192.0.2.1 has used up its share of 4 things at this member" {
+	if own, text := refusal(testClient(1)); !own || text != "192.0.2.1 has reached its per-client limit of 4 things at this member" {
 		t.Errorf("%v %s", own, text)
 	}
-	for i := 2; p.Share() > 0; i++ {
+	for i := 2; p.used < p.Total; i++ {
 		takeAll(p, testClient(i))
 	}
 	p.Option = "max-things"
-	if own, text := refusal(testClient(9)); own || text != "other clients leave 192.0.2.9 a share of 0 things at this member (option max-things)" {
+	if own, text := refusal(testClient(9)); own || text != "other clients have used up the capacity, and leave 192.0.2.9 a limit of 0 things at this member (option max-things)" {
 		t.Errorf("%v %s", own, text)
 	}
 	if p.over == 0 || p.full == 0 {

@@ -80,6 +80,29 @@ func TestRate(t *testing.T) {
 	})
 }
 
+// TestEvictedTakeNoTurn: connections that have lost their spare place don't delay the one that has it now.
+func TestEvictedTakeNoTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := pipes{memnet.Listen(nil)}
+		l := &Listener{Listener: p, Conns: newPool(10), Spare: &Spare{places: 1}}
+		l.Conns.Rate = 100
+		defer l.Close()
+		go func() {
+			for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+				c.SetDeadline(time.Now().Add(time.Minute))
+				go c.Write([]byte{1})
+			}
+		}()
+		p.dial(2, 1)
+		last := p.dial(1, 1000)
+		last.SetDeadline(time.Now().Add(time.Second))
+		if _, err := last.Read(make([]byte, 1)); err != nil {
+			t.Errorf("the newest connection got %v, want a response", err)
+		}
+		time.Sleep(time.Minute) // until the other writes have ended
+	})
+}
+
 // TestImpatientClients: clients that give up after a second and try again all get in, at about the rate, although a response takes
 // time. A client that has only closed its own direction gets its response too.
 func TestImpatientClients(t *testing.T) {

@@ -6,11 +6,6 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// staleReporter is optional for a Backend, because programs outside of coord implement api.Backend too.
-type staleReporter interface {
-	Stale() (why *op.Error, changed <-chan struct{})
-}
-
 // Stale returns why the member can't serve current data, or nil if it can. Clients can retry after that error at another
 // member. changed is closed when the response may be another one. Stale never waits.
 //

@@ -12,14 +12,9 @@ import (
 //   - The result, its Stat and abandon are valid only until then. So whoever calls abandon must not use the Submitter again.
 type Submitter = func(r op.Request) (abandon func() bool)
 
-// submitterMaker is optional for a Backend, because programs outside of coord implement api.Backend too.
-type submitterMaker interface {
-	NewSubmitter(done func(*op.Result)) Submitter
-}
-
 // NewSubmitter returns a Submitter that passes its results to done.
 func NewSubmitter(b Backend, done func(*op.Result)) Submitter {
-	if m, ok := b.(submitterMaker); ok {
+	if m, ok := b.(SubmitterMaker); ok {
 		return m.NewSubmitter(done)
 	}
 	return func(r op.Request) func() bool {

@@ -39,8 +39,8 @@ type Client interface {
 
 // Renewer is a Client whose session is kept alive only while the recipe waits for events.
 type Renewer interface {
-	// RenewAt returns when Renew must be called next.
-	RenewAt() time.Time
+	// RenewAt returns when Renew must be called next. It must also be called if the channel has a value.
+	RenewAt() (time.Time, <-chan struct{})
 	// Renew sends a keep-alive. An error ends the wait.
 	Renew(ctx context.Context) error
 }
@@ -49,6 +49,8 @@ var (
 	_ lock.Owner    = (*Conn)(nil)
 	_ recipe.Logger = (*Conn)(nil)
 	_ lock.Adopter  = (*Conn)(nil)
+	_ lock.Evictor  = (*Conn)(nil)
+	_ lock.Expecter = (*Conn)(nil)
 )
 
 // Log returns the log of the member.
@@ -62,6 +64,9 @@ func (c *Conn) Context() context.Context { return c.Ctx }
 
 // Do executes o in the name of the session.
 func (c *Conn) Do(ctx context.Context, o op.Op) (*op.Result, error) { return c.do(ctx, o, c.claim.id) }
+
+// Evict executes o outside of the request's claim.
+func (c *Conn) Evict(ctx context.Context, o op.Op) (*op.Result, error) { return c.do(ctx, o, 0) }
 
 func (c *Conn) do(ctx context.Context, o op.Op, claim uint64) (*op.Result, error) {
 	res := c.Submit(ctx, &op.Request{Claim: claim, Op: o})
@@ -78,13 +83,13 @@ func (c *Conn) Submit(ctx context.Context, r *op.Request) *op.Result {
 		c.claim.record(o, stale)
 		return &op.Result{Err: stale}
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	ctx, cancel := c.step(ctx)
 	defer cancel()
 	r.Session = c.ID
 	if c.Epoch != 0 && HasClaims(c.Guard) {
 		r.Epoch = c.Epoch
 	}
-	res := Submit(ctx, c.Backend, c.Guard, c.Client.Caller(), r)
+	res := c.write(ctx, r)
 	if res.Err != nil {
 		c.claim.record(o, res.Err)
 		return res
@@ -118,7 +123,7 @@ func (c *Conn) view(ctx context.Context, ro op.ReadOptions) (_ *fsm.View, err er
 	if err := c.sentAway(); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	ctx, cancel := c.step(ctx)
 	defer cancel()
 	v, _, err := c.Backend.View(ctx, ro)
 	return v, ReadError(err)
@@ -136,9 +141,6 @@ func (c *Conn) sentAway() *op.Error {
 
 // Watch returns the events after from, as this member applies them. Every recipe waits through it.
 func (c *Conn) Watch(_ context.Context, f watch.Filter, from op.Zxid) (recipe.Events, error) {
-	if err := c.beginWaiting(); err != nil {
-		return nil, err
-	}
 	f.Auth = c.Client.Caller().Auth
 	s, err := c.Backend.Watch(f, from)
 	if err != nil {
@@ -158,35 +160,54 @@ type connEvents struct {
 }
 
 // Next waits for events, or until the member drains or is stale.
-func (e *connEvents) Next(ctx context.Context) ([]op.Event, op.Zxid, error) {
-	renewer, _ := e.conn.Client.(Renewer)
+func (e *connEvents) Next(ctx context.Context) (events []op.Event, pos op.Zxid, err error) {
+	err = e.conn.await(ctx, e.Ready(), func() (_ bool, err error) {
+		events, pos, err = e.Take(TakeEvents)
+		return len(events) > 0, err
+	})
+	if len(events) > 0 && waitIsOver(ctx) { // or constant changes could prolong the wait
+		return nil, pos, ctx.Err()
+	}
+	return events, pos, err
+}
+
+// await calls done now and after each value of ready, until it returns true or an error. Meanwhile it keeps the session alive.
+func (c *Conn) await(ctx context.Context, ready <-chan struct{}, done func() (bool, error)) error {
+	renewer, _ := c.Client.(Renewer)
 	var due <-chan time.Time
+	var early <-chan struct{}
 	for {
-		events, pos, err := e.Take(TakeEvents)
-		if len(events) > 0 || err != nil {
-			return events, pos, err
+		if ok, err := done(); ok || err != nil {
+			return err
 		}
-		stale, changed := e.conn.Guard.Frontend().Stale()
+		stale, changed := c.Guard.Frontend().Stale()
 		if stale != nil {
-			return nil, pos, stale
+			return stale
+		}
+		if err := c.beginWaiting(); err != nil {
+			return err
 		}
 		if renewer != nil && due == nil {
-			due = time.After(time.Until(renewer.RenewAt()))
+			var at time.Time
+			at, early = renewer.RenewAt()
+			due = time.After(time.Until(at))
 		}
 		select {
-		case <-e.Ready():
+		case <-ready:
 		case <-changed:
+		case <-early:
+			due = time.After(0)
 		case <-due:
 			due = nil
 			if err := renewer.Renew(ctx); err != nil {
-				return nil, pos, err
+				return err
 			}
-		case <-e.conn.claim.placeLost():
-			return nil, pos, errPlaceLost
-		case <-e.conn.Guard.Frontend().Draining():
-			return nil, pos, op.Errorf(op.Draining, "this member is stopping; retry on another one")
+		case <-c.claim.placeLost():
+			return errPlaceLost
+		case <-c.Guard.Frontend().Draining():
+			return op.Errorf(op.Draining, "this member is stopping; retry on another one")
 		case <-ctx.Done():
-			return nil, pos, ctx.Err()
+			return ctx.Err()
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/group"
 	"github.com/coord-kv/coord/op"
 )
@@ -41,21 +42,61 @@ func JoinGroup(ctx context.Context, x Acquirer, in *spec.Join) (*spec.Joined, *H
 	if err != nil {
 		return nil, nil, err
 	}
-	return &spec.Joined{Group: in.Name, ID: in.Member, Lease: x.Lease("")}, &Held{
-		Path:    op.Join(op.Join(group.Dir, in.Name), m.ID),
+	path := memberPath(&in.GroupMemberName)
+	lease, err := x.Grant(URLs{Token: m.Stat.Czxid, Node: path, Release: spec.LeaveGroup.URL(in.Name, m.ID)})
+	return &spec.Joined{Group: in.Name, ID: in.Member, Token: m.Stat.Czxid, Lease: lease}, &Held{
+		Path:    path,
 		Created: m.Stat.Czxid,
 		Lost:    func(ctx context.Context) error { return g.Lost(ctx, m) },
 		Release: func(ctx context.Context) error { return g.Quit(ctx, m) },
-	}, nil
+	}, err
 }
 
-// leaveGroup removes a member: with a session only one of that session.
+func memberPath(in *spec.GroupMemberName) string {
+	return op.Join(op.Join(group.Dir, in.Name), in.Member)
+}
+
+// leaveGroup removes a member: with a token only that one, and with a session only one of that session.
 func leaveGroup(ctx context.Context, x Request, g *group.Group, in *spec.GroupMemberName) (*spec.GroupLeft, error) {
-	if err := g.Leave(ctx, in.Member, x.Session() != 0); err != nil {
+	if err := recipe.CheckName(in.Member); err != nil {
+		return nil, err
+	}
+	whichever := func() error { return g.Leave(ctx, in.Member, x.Session() != 0) }
+	if err := removeMember(ctx, x, memberPath(in), in.Token, whichever); err != nil {
 		return nil, errcode.Explain(err, op.NoNode, "the group %s has no member %s", in.Name, in.Member)
 	}
-	if x.Session() != 0 {
-		x.DropSession(x.Session(), op.Join(group.Dir, in.Name))
-	}
+	x.Drop()
 	return &spec.GroupLeft{Group: in.Name, ID: in.Member, Left: true}, nil
+}
+
+// removeMember removes the member or instance at path that a request means. whichever does that for a request with neither a token
+// nor an idempotency key.
+func removeMember(ctx context.Context, x Acquirer, path string, named op.Zxid, whichever func() error) error {
+	token, err := pinNode(ctx, x, named, path)
+	switch {
+	case is(err, op.NotHolder): // the first request with this key has found none
+		err = &op.Error{Code: op.NoNode, Outcome: op.Decided, Path: path}
+	case err != nil:
+	case token != 0:
+		err = quit(ctx, x, path, token, named == 0)
+	default:
+		err = whichever()
+	}
+	return orGiveUp(ctx, x, err, path, token)
+}
+
+// quit removes the member that has joined at token. With a session, that must be the member's. If the token is that of an
+// idempotency key, and the member is gone, the request is a repetition, and succeeds like the first one.
+func quit(ctx context.Context, x Acquirer, path string, token op.Zxid, keyed bool) error {
+	g, id := group.At(x, op.Parent(path)), op.Base(path)
+	m, err := g.Member(ctx, id, op.ReadOptions{Level: op.Linearizable})
+	switch owner := m.Stat.EphemeralOwner; {
+	case recipe.Unless(err, op.NoNode) != nil:
+		return err
+	case m.Stat.Czxid != token && keyed:
+		return nil
+	case m.Stat.Czxid == token && x.Session() != 0 && owner != x.Session():
+		return &op.Error{Code: op.NotHolder, Outcome: op.Decided, Detail: id + " belongs to " + owner.String()}
+	}
+	return g.Quit(ctx, group.Member{ID: id, Stat: op.Stat{Czxid: token}})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/op"
@@ -111,42 +112,57 @@ func pushItem(ctx context.Context, _ Request, q *queue.Queue, in *spec.Push) (*s
 	return &spec.Pushed{Queue: in.Name, ID: id, Priority: in.Priority}, nil
 }
 
-// ReceiveItem receives the first item. It returns nil if there is none until ctx ends; with a wait of 0, it doesn't wait.
-func ReceiveItem(ctx context.Context, x Acquirer, in *spec.Receive) (*spec.Received, error) {
+// ReceiveItem receives the first item, in a turn that Idle has given. It returns nil if there is none until ctx ends.
+//
+// A request that loses the item to another consumer waits in the replicated line, and those that get a turn later stand behind it.
+// Otherwise the consumers that are closest to the leader would win every time.
+func ReceiveItem(ctx context.Context, x Acquirer, in *spec.Receive, turn *Turn) (*spec.Received, error) {
 	q, err := queue.New(x, in.Name)
 	if err != nil {
 		return nil, err
 	}
 	var d *queue.Delivery
-	if *in.Wait == 0 {
+	if !turn.behind {
 		d, err = q.TryReceive(x.Connected())
-	} else {
-		d, err = q.Receive(ctx)
 	}
+	if turn.behind || errors.Is(err, queue.ErrEmpty) {
+		d, err = q.ReceiveOn(ctx, queue.Terms{Wait: true, InLine: true})
+	}
+	turn.End()
 	if err != nil {
-		x.Drop(op.Join(queue.Dir, in.Name))
-		if errors.Is(err, queue.ErrEmpty) || (ctx.Err() != nil && errors.Is(err, ctx.Err())) {
-			err = nil
-		}
+		return nil, unlessOver(ctx, err)
+	}
+	lease, err := x.Grant(URLs{Token: d.Claim, Node: claimPath(in.Name, d.ID), Release: spec.ReleaseItem.URL(in.Name, d.ID), Old: true})
+	if err != nil {
 		return nil, err
 	}
 	return &spec.Received{
 		Queue: in.Name, ID: d.ID, Token: d.Claim, Priority: d.Priority, Pushed: d.Pushed, Attempts: d.Attempts, Value: spec.NewValue(d.Data),
-		Lease: x.Lease(""), Ack: spec.AckItem.URL(in.Name, d.ID) + "?token=" + strconv.FormatUint(uint64(d.Claim), 10),
+		Lease: lease, Ack: spec.AckItem.URL(in.Name, d.ID) + "?token=" + strconv.FormatUint(uint64(d.Claim), 10),
 	}, nil
 }
+
+func claimPath(name, id string) string { return op.Join(op.Join(queue.Dir, name)+queuenode.Claims, id) }
 
 // settleItem ends a receipt, and the session if it was made for the item.
 func settleItem(
 	how string, settle func(*queue.Queue, context.Context, string, op.Zxid) error,
 ) func(context.Context, Request, *queue.Queue, *spec.Receipt) (*spec.Settled, error) {
 	return func(ctx context.Context, x Request, q *queue.Queue, in *spec.Receipt) (*spec.Settled, error) {
-		session, _ := q.Claimant(ctx, in.Item, in.Token, op.ReadOptions{Level: op.Linearizable}) // none if this is a retry
-		if err := attempt.Excuse(ctx, x, settle(q, ctx, in.Item, in.Token), op.NotHolder); err != nil {
+		session, err := q.Claimant(ctx, in.Item, in.Token, op.ReadOptions{Level: op.Linearizable}) // none if this is a retry
+		if !is(err, op.NotHolder) {                                                                // the condition of the write alone would also accept a higher token
+			err = settle(q, ctx, in.Item, in.Token)
+		}
+		err = attempt.Excuse(ctx, x, err, op.NotHolder)
+		if how == "returned" && is(err, op.Denied) {
+			x.ForgetKey()
+			err = orGiveUp(ctx, x, err, claimPath(in.Name, in.Item), in.Token)
+		}
+		if err != nil {
 			return nil, err
 		}
 		if session != 0 && session != x.Session() {
-			x.DropSession(session, op.Join(queue.Dir, in.Name))
+			x.DropSession(session)
 		}
 		return &spec.Settled{Queue: in.Name, ID: in.Item, Settled: how}, nil
 	}

@@ -1,11 +1,13 @@
 package handler
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
@@ -22,13 +24,41 @@ func ServiceChanges(in *spec.Resolve) (watch.Filter, error) {
 }
 
 // RegisterInstance registers an instance in the client's session.
-func RegisterInstance(ctx context.Context, x Acquirer, in *spec.Registration) (*spec.Instance, error) {
+func RegisterInstance(ctx context.Context, x Acquirer, in *spec.Registration) (*spec.Instance, *Held, error) {
 	i := InstanceOf(in)
 	if err := i.Check(); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	i, err := discovery.New(x).Register(ctx, i, in.Replace)
-	return NewInstance(i), err
+	r := discovery.New(x)
+	i, err := r.Register(ctx, i, in.Replace)
+	if err != nil {
+		return nil, nil, err
+	}
+	urls := InstanceURLs(&in.InstanceName, i)
+	lease, err := x.Grant(urls)
+	out := NewInstance(i)
+	out.Token = urls.Token
+	out.Renew, out.Release = lease.Renew, lease.Release
+	if lease.Secret != "" {
+		out.Lease = &spec.InstanceLease{ID: lease.Session, Secret: lease.Secret, TTL: lease.ExpiresIn}
+	}
+	return out, &Held{
+		Token:   urls.Token,
+		Path:    urls.Node,
+		Created: urls.Token,
+		Lost:    func(ctx context.Context) error { return r.Lost(ctx, i) },
+		Release: func(ctx context.Context) error { return r.Quit(ctx, i) },
+	}, err
+}
+
+// InstanceURLs returns the URLs of an instance that was just registered.
+func InstanceURLs(in *spec.InstanceName, i discovery.Instance) URLs {
+	return URLs{Token: i.Czxid(), Node: InstancePath(in), Release: spec.DeregisterInstance.URL(in.Service, in.Instance)}
+}
+
+// InstancePath returns the path of an instance's node.
+func InstancePath(in *spec.InstanceName) string {
+	return op.Join(op.Join(discovery.Dir, in.Service), in.Instance)
 }
 
 // InstanceOf returns the instance that a request registers.
@@ -96,20 +126,37 @@ func noInstance(err error, in *spec.InstanceName) error {
 	return errcode.Explain(err, op.NoNode, "the service %s has no instance %s", in.Service, in.Instance)
 }
 
-// UpdateInstance answers spec.UpdateInstance.
+// LeaseName returns the name of the lease that a registration opens.
+func LeaseName(service, id string) string { return service + "/" + id }
+
+// UpdateInstance answers spec.UpdateInstance. The lease of a replaced instance isn't an operator's: its reports would otherwise set
+// or end an override of the successor.
 func UpdateInstance(ctx context.Context, x Request, in *spec.InstanceStatus) (*spec.Instance, error) {
 	if err := discovery.CheckName(in.Service); err != nil {
 		return nil, err
 	}
-	i, err := discovery.New(x).SetStatus(ctx, in.Service, in.Instance, discovery.Status(in.Status), in.Reason, false)
+	name, err := x.SessionName()
+	if err != nil {
+		return nil, err
+	}
+	mine := name == LeaseName(in.Service, in.Instance)
+	i, err := discovery.New(x).SetStatus(ctx, in.Service, in.Instance, discovery.Status(in.Status), in.Reason, mine)
 	return NewInstance(i), noInstance(err, &in.InstanceName)
 }
 
-// DeregisterInstance removes an instance: with a session only one of that session.
-func DeregisterInstance[C recipe.Conn](ctx context.Context, x C, in *spec.InstanceName) (*spec.Deregistered, error) {
-	if err := discovery.CheckName(in.Service); err != nil {
+// DeregisterInstance removes an instance: with a token only that one, and with a session only one of that session.
+func DeregisterInstance(ctx context.Context, x Acquirer, in *spec.InstanceName) (*spec.Deregistered, error) {
+	if err := cmp.Or(discovery.CheckName(in.Service), recipe.CheckName(in.Instance)); err != nil {
 		return nil, err
 	}
-	err := discovery.New(x).Deregister(ctx, in.Service, in.Instance, x.Session() != 0)
+	if x.Session() == 0 && in.Token == 0 && attempt.Repeats(x) {
+		return nil, op.Errorf(op.BadRequest, "Idempotency-Key needs Coord-Session here: without a session, the request also ends an override")
+	}
+	path := InstancePath(in)
+	token, _, err := x.Withdraw(path, in.Token)
+	if err == nil {
+		whichever := func() error { return discovery.New(x).Deregister(ctx, in.Service, in.Instance, x.Session() != 0) }
+		err = removeMember(ctx, x, path, token, whichever)
+	}
 	return &spec.Deregistered{Service: in.Service, ID: in.Instance, Deregistered: true}, noInstance(err, in)
 }

@@ -128,7 +128,7 @@ func describe(b frontend.Backend, who *access.Caller, o op.Op, e *op.Error) stri
 // describeSessions returns the reason why a client can't open another session.
 func describeSessions(v *fsm.View, who *access.Caller, e *op.Error) string {
 	client, name := v.SessionsOf(who.Auth)
-	text := fmt.Sprintf("%s would have %d sessions and leases, and its share of the limit sessions is %d",
+	text := fmt.Sprintf("%s would have %d sessions and leases, and its per-client maximum under the limit sessions is %d",
 		strings.TrimSpace("the client "+client), e.Have, e.Limit)
 	if name != "" {
 		text += fmt.Sprintf(". Most of them have the name %q", name)

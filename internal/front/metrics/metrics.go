@@ -46,6 +46,7 @@ type Metrics struct {
 	resumes       *prometheus.CounterVec
 
 	commits    prometheus.Observer
+	repairs    prometheus.Counter
 	roundTrips *prometheus.HistogramVec
 	heartbeats prometheus.Observer
 	locks      lockCounters
@@ -149,6 +150,7 @@ func (m *Metrics) makeMember() {
 	m.readRounds = m.histogram("raft_read_index_duration_seconds", "Time to confirm a linearizable read point.", diskBuckets)
 	m.snapshots = m.counters("raft_snapshots_total", "Snapshots created, sent and received.", "op", "result")
 	m.commits = m.histogram("store_commit_duration_seconds", "Latency of a durable change of the manifest, such as a new checkpoint.", diskBuckets)
+	m.repairs = m.counter("store_repairs_total", "Repairs of a lost or damaged file, or after a failed write.")
 	m.roundTrips = m.histograms("raft_peer_round_trip_seconds", "Round trip time to a peer.", diskBuckets, "peer")
 	m.heartbeats = m.histogram("session_heartbeat_slack_seconds", "Time left before expiry when a heartbeat arrived, on the leader; small is dangerous.", slackBuckets)
 	m.snapshotTimes = m.histograms("raft_snapshot_duration_seconds", "Snapshot duration.", longBuckets, "op")
@@ -292,6 +294,9 @@ func (m *Metrics) ReadRound(d time.Duration) { m.readRounds.Observe(d.Seconds())
 
 // CommitDone measures one durable change of the manifest.
 func (m *Metrics) CommitDone(d time.Duration) { m.commits.Observe(d.Seconds()) }
+
+// FileRepaired counts a file that the member has replaced.
+func (m *Metrics) FileRepaired() { m.repairs.Inc() }
 
 // RoundTrip measures one round trip to another member.
 func (m *Metrics) RoundTrip(peer string, d time.Duration) {

@@ -18,9 +18,9 @@ func newPoolCollector(pools []*frontend.Pool) *poolCollector {
 		pools:   pools,
 		total:   desc("capacity", "What all clients of this member may hold together; one client alone may hold half.", "resource"),
 		used:    desc("capacity_used", "What all clients of this member hold.", "resource"),
-		largest: desc("capacity_largest_share", "What the client holds that holds most.", "resource"),
-		refused: desc("capacity_refusals_total", "Refusals because of the client's own use (share), or because of the use of others (full).", "resource", "reason"),
-		waits:   desc("capacity_waits_total", "Times that a connection of the ZooKeeper port had to wait for its client's share.", "resource"),
+		largest: desc("capacity_largest_share", "The largest amount that one client holds.", "resource"),
+		refused: desc("capacity_refusals_total", "Refusals because of the per-client limit (share), or because of the use of others (full).", "resource", "reason"),
+		waits:   desc("capacity_waits_total", "Times that a connection of the ZooKeeper port had to wait because its client was at a per-client limit.", "resource"),
 	}
 }
 
@@ -38,7 +38,7 @@ func (c *poolCollector) Collect(ch chan<- prometheus.Metric) {
 			ch <- prometheus.MustNewConstMetric(d, kind, float64(v), append([]string{p.Name}, labels...)...)
 		}
 		u := p.Usage()
-		send(c.total, prometheus.GaugeValue, p.Total)
+		send(c.total, prometheus.GaugeValue, u.Total)
 		send(c.used, prometheus.GaugeValue, u.Used)
 		send(c.largest, prometheus.GaugeValue, u.Largest)
 		send(c.waits, prometheus.CounterValue, u.Waits)

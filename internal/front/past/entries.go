@@ -53,7 +53,7 @@ func (t *Tree) Next(ctx context.Context, after string) (*Entry, error) {
 	}
 }
 
-func (t *Tree) entry(ctx context.Context, w *was) (*Entry, error) {
+func (t *Tree) entry(ctx context.Context, w *oldVersion) (*Entry, error) {
 	if w.ref == nil {
 		return &Entry{Path: w.path}, nil
 	}
@@ -64,7 +64,7 @@ func (t *Tree) entry(ctx context.Context, w *was) (*Entry, error) {
 	if w.hidden || slices.ContainsFunc(n.ACL, acltext.Masked) {
 		return nil, t.denied("this state")
 	}
-	e := &Entry{Path: w.path, Old: &n, Life: w.life, Repeated: w.repeated, Taken: w.mistaken || (t.mistake == nil && w.deleted)}
+	e := &Entry{Path: w.path, Old: &n, Life: w.life, Repeated: w.repeated, Taken: w.mistaken || (t.deletion == nil && w.deleted)}
 	if w.again != nil {
 		e.Again, err = t.entry(ctx, w.again)
 	}
@@ -74,7 +74,7 @@ func (t *Tree) entry(ctx context.Context, w *was) (*Entry, error) {
 // Ahead yields the deleted nodes from an entry on, as far as the tree has them in memory. The entry must be the last one from Next.
 func (t *Tree) Ahead(e *Entry) iter.Seq2[string, Life] {
 	return func(yield func(string, Life) bool) {
-		for _, w := range slices.Concat([]*was{t.window.byPath[e.Path]}, t.window.from(e.Path)) {
+		for _, w := range slices.Concat([]*oldVersion{t.window.byPath[e.Path]}, t.window.from(e.Path)) {
 			for ; w != nil; w = w.again {
 				if w.ref != nil && w.deleted && !yield(w.path, w.life) {
 					return
@@ -92,7 +92,7 @@ func (t *Tree) Scan(ctx context.Context, path string, f func(x *history.Record, 
 		if !visible {
 			x.Data = nil
 		}
-		f(x, t.mistake.took(x))
+		f(x, t.deletion.took(x))
 		return nil
 	})
 }
@@ -102,10 +102,10 @@ func (t *Tree) Root() string { return t.root }
 
 // Deletion returns the last zxid and the author of the deletion whose nodes the tree has. ok is false if the tree is a state.
 func (t *Tree) Deletion() (last op.Zxid, author uint64, ok bool) {
-	if t.mistake == nil {
+	if t.deletion == nil {
 		return 0, 0, false
 	}
-	return t.mistake.last, t.mistake.who.hash(), true
+	return t.deletion.last, t.deletion.who.hash(), true
 }
 
 // UpTo returns the zxid of the last change that the tree takes into account.

@@ -21,18 +21,18 @@ func (r *Reader) Deleted(ctx context.Context, path string, first, last op.Zxid) 
 	if err != nil {
 		return nil, err
 	}
-	t := &Tree{Zxid: first - 1, r: r, root: path, recursive: true, upTo: r.View.Zxid(), mistake: &mistake{last, who}}
+	t := &Tree{Zxid: first - 1, r: r, root: path, recursive: true, upTo: r.View.Zxid(), deletion: &deletion{last, who}}
 	return t, t.load(ctx, "")
 }
 
-// mistake is a deletion, which begins after the zxid of its tree.
-type mistake struct {
+// deletion selects the nodes that one caller has deleted, from after the zxid of its tree.
+type deletion struct {
 	last op.Zxid
 	who  author
 }
 
 // took reports whether a record after the zxid of the tree is a part of the deletion. m may be nil.
-func (m *mistake) took(x *history.Record) bool {
+func (m *deletion) took(x *history.Record) bool {
 	return m != nil && x.Type == op.Deleted && x.Zxid <= m.last && authorOf(x) == m.who
 }
 
@@ -92,7 +92,7 @@ func (t *Tree) WithHighestNumbers(ctx context.Context) error {
 // raiseNumbers gives each deleted node of the window the highest sequence number of all deletions of its path, and each fence register the highest
 // token. Those before the tree's zxid count too, because a node that an application creates again begins with low numbers.
 func (t *Tree) raiseNumbers(ctx context.Context) error {
-	if !slices.ContainsFunc(t.window.sorted, func(w *was) bool { return w.deleted }) {
+	if !slices.ContainsFunc(t.window.sorted, func(w *oldVersion) bool { return w.deleted }) {
 		return nil
 	}
 	tokens := map[string]uint64{}

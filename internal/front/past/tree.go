@@ -21,9 +21,9 @@ type Tree struct {
 	r          *Reader
 	root       string
 	recursive  bool
-	upTo       op.Zxid  // later changes don't count
-	mistake    *mistake // if not nil, the tree has only the nodes of this deletion; see Deleted
-	forRestore bool     // see raiseNumbers
+	upTo       op.Zxid   // later changes don't count
+	deletion   *deletion // if not nil, the tree has only the nodes of this deletion; see Deleted
+	forRestore bool      // see raiseNumbers
 	window     window
 	charged    int // bytes; each window uses those of the one before
 }
@@ -108,7 +108,7 @@ func (t *Tree) Node(ctx context.Context) (op.Node, error) {
 }
 
 // old returns a node from the journal, or only its path if the caller may not read it.
-func (t *Tree) old(ctx context.Context, w *was) (treefile.Node, error) {
+func (t *Tree) old(ctx context.Context, w *oldVersion) (treefile.Node, error) {
 	path := w.path
 	if w.hidden {
 		return treefile.Node{Node: op.Node{Path: path}}, nil
@@ -130,7 +130,7 @@ func (t *Tree) old(ctx context.Context, w *was) (treefile.Node, error) {
 // aclOf returns the ACL that an export has for a node. That of a recipe is only written at the recipe's own node, if the subtree has
 // that: it may have changed since the node has.
 func (t *Tree) aclOf(path string, acl []op.ACL, inherited bool) []op.ACL {
-	if !inherited || op.Depth(t.root) > 2 || (t.mistake != nil && t.recipeDiffers(path, acl)) {
+	if !inherited || op.Depth(t.root) > 2 || (t.deletion != nil && t.recipeDiffers(path, acl)) {
 		return acl
 	}
 	return op.OpenACL
@@ -139,7 +139,7 @@ func (t *Tree) aclOf(path string, acl []op.ACL, inherited bool) []op.ACL {
 // Source returns the subtree, for an export.
 func (t *Tree) Source(ctx context.Context) treefile.Source {
 	return func(after string) (page []treefile.Node, more bool, err error) {
-		if after == "" && t.mistake == nil {
+		if after == "" && t.deletion == nil {
 			if _, err := t.Node(ctx); err != nil {
 				return nil, false, err
 			}
@@ -175,7 +175,7 @@ func (t *Tree) nodes(ctx context.Context, after string) iter.Seq2[treefile.Node,
 			return changed, err == nil
 		}
 		current := handler.SubtreeSource(v, t.root, t.r.Auth)
-		for more := t.mistake == nil; more; {
+		for more := t.deletion == nil; more; {
 			page, rest, err := current(after)
 			if err != nil && !errors.Is(err, &op.Error{Code: op.NoNode}) {
 				yield(treefile.Node{}, err)

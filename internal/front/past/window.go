@@ -19,20 +19,20 @@ import (
 type window struct {
 	after  string // "" for the beginning
 	until  string // "" for the end
-	byPath map[string]*was
-	sorted []*was // in the order of a listing
+	byPath map[string]*oldVersion
+	sorted []*oldVersion // in the order of a listing
 }
 
-// was is what a path had. The data stays on the disk.
-type was struct {
+// oldVersion is what a path had. The data stays on the disk.
+type oldVersion struct {
 	path     string
 	ref      history.Ref // nil if there was no node
 	quota    *op.Quota   // of the node when it was deleted; may be nil
 	hidden   bool        // the caller may not see the record
 	life     Life
-	mistaken bool // the tree's deletion has taken the node
-	repeated bool // it has taken a later node at this path too
-	again    *was // that node; only in queues, where a path isn't an identity
+	mistaken bool        // the tree's deletion has taken the node
+	repeated bool        // it has taken a later node at this path too
+	again    *oldVersion // that node; only in queues, where a path isn't an identity
 
 	// About all deletions of the path since.
 	deleted         bool   // there was one
@@ -46,7 +46,7 @@ const wasBytes = 256
 // chargeBytes is the unit in which memory is charged.
 const chargeBytes = 256 << 10
 
-func (w *was) bytes() (n int) {
+func (w *oldVersion) bytes() (n int) {
 	for ; w != nil; w = w.again {
 		n += wasBytes + len(w.path)
 	}
@@ -54,7 +54,7 @@ func (w *was) bytes() (n int) {
 }
 
 // choose makes a record the one that has the old node.
-func (w *was) choose(x *history.Record, ref history.Ref, visible bool) {
+func (w *oldVersion) choose(x *history.Record, ref history.Ref, visible bool) {
 	w.ref, w.hidden = ref, !visible
 	w.life.Created = x.Stat.Czxid
 	switch x.Type {
@@ -70,14 +70,14 @@ func (w *was) choose(x *history.Record, ref history.Ref, visible bool) {
 }
 
 // noteDeletion takes what a restore needs from the record of a deletion.
-func (w *was) noteDeletion(x *history.Record) {
+func (w *oldVersion) noteDeletion(x *history.Record) {
 	w.deleted = true
 	w.nextSequence = max(w.nextSequence, x.NextSequence)
 	w.unknownSequence = w.unknownSequence || !x.Complete
 }
 
 // next returns the first changed path after a path, or nil.
-func (t *Tree) next(ctx context.Context, after string) (*was, error) {
+func (t *Tree) next(ctx context.Context, after string) (*oldVersion, error) {
 	if comparePaths(after, t.window.after) < 0 {
 		if err := t.load(ctx, after); err != nil {
 			return nil, err
@@ -100,8 +100,8 @@ func (t *Tree) next(ctx context.Context, after string) (*was, error) {
 }
 
 // from returns the paths of the window that follow a path.
-func (w *window) from(after string) []*was {
-	i, found := slices.BinarySearchFunc(w.sorted, after, func(x *was, path string) int { return comparePaths(x.path, path) })
+func (w *window) from(after string) []*oldVersion {
+	i, found := slices.BinarySearchFunc(w.sorted, after, func(x *oldVersion, path string) int { return comparePaths(x.path, path) })
 	if found {
 		i++
 	}
@@ -109,12 +109,12 @@ func (w *window) from(after string) []*was {
 }
 
 func (w *window) sort() {
-	w.sorted = slices.SortedFunc(maps.Values(w.byPath), func(a, b *was) int { return comparePaths(a.path, b.path) })
+	w.sorted = slices.SortedFunc(maps.Values(w.byPath), func(a, b *oldVersion) int { return comparePaths(a.path, b.path) })
 }
 
 // load replaces the window by the one that begins after a path. After an error, the tree can't be used any more.
 func (t *Tree) load(ctx context.Context, after string) error {
-	t.window = window{after: after, byPath: map[string]*was{}}
+	t.window = window{after: after, byPath: map[string]*oldVersion{}}
 	c := &collector{Tree: t}
 	err := t.scan(ctx, t.root, t.recursive, func(x *history.Record, ref history.Ref, visible bool) error {
 		if x.Zxid > t.upTo || comparePaths(x.Path, after) <= 0 {
@@ -123,7 +123,7 @@ func (t *Tree) load(ctx context.Context, after string) error {
 		c.add(x, ref, visible)
 		return c.fit()
 	})
-	if err == nil && t.mistake != nil {
+	if err == nil && t.deletion != nil {
 		err = c.dropBystanders()
 	}
 	if err != nil {
@@ -170,7 +170,7 @@ type collector struct {
 
 // add takes a record. Of those that count for a path, the oldest has the old node.
 func (c *collector) add(x *history.Record, ref history.Ref, visible bool) {
-	mistaken := c.mistake.took(x) && x.Stat.Czxid != x.Zxid // no state had a node that its own transaction has deleted
+	mistaken := c.deletion.took(x) && x.Stat.Czxid != x.Zxid // no state had a node that its own transaction has deleted
 	if c.window.until != "" && comparePaths(x.Path, c.window.until) > 0 {
 		c.passOver(x.Path, mistaken)
 		return
@@ -178,7 +178,7 @@ func (c *collector) add(x *history.Record, ref history.Ref, visible bool) {
 	w := c.window.byPath[x.Path]
 	counts := true
 	switch {
-	case c.mistake == nil:
+	case c.deletion == nil:
 	case x.Type != op.Deleted: // a transaction may have changed a node before it has deleted it
 		counts = w != nil && x.Type != op.Created && x.Zxid == w.life.Deleted && x.Stat.Czxid == w.life.Created
 	case !mistaken: // it matters only if it has taken a parent
@@ -188,7 +188,7 @@ func (c *collector) add(x *history.Record, ref history.Ref, visible bool) {
 		return
 	}
 	if w == nil {
-		w = &was{path: x.Path}
+		w = &oldVersion{path: x.Path}
 		c.window.byPath[x.Path] = w
 		c.used += w.bytes()
 	}
@@ -248,7 +248,7 @@ func (c *collector) dropBystanders() error {
 			need(op.Parent(path))
 		}
 	}
-	maps.DeleteFunc(c.window.byPath, func(path string, w *was) bool { return !w.mistaken && !needed[path] })
+	maps.DeleteFunc(c.window.byPath, func(path string, w *oldVersion) bool { return !w.mistaken && !needed[path] })
 	for _, w := range c.window.byPath {
 		if w.hidden {
 			return c.denied("this deletion")

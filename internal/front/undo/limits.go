@@ -34,6 +34,7 @@ type demand struct {
 type growth struct {
 	fsm.Usage
 	nodes, bytes int64
+	hidden       bool // the caller may not read the node, so its numbers would show what other clients store there
 }
 
 // What a node takes besides its path and data, approximately. The nodes of queues are in more indexes.
@@ -50,17 +51,17 @@ func (d *demand) add(w *walk, s *step) {
 		switch o := o.(type) {
 		case *op.Create:
 			if !o.Replace {
-				d.grow(v, o.Path, 1, len(o.Data))
+				d.grow(w, o.Path, 1, len(o.Data))
 			}
 			d.check(o.Path, "data_bytes", len(o.Data), v.Limits().DataBytes)
 			d.check(o.Path, "acl_entries", len(o.ACL), v.Limits().ACLEntries)
 		case *op.Set:
-			d.grow(v, o.Path, 0, len(o.Data)-dataLength(w, o.Path))
+			d.grow(w, o.Path, 0, len(o.Data)-dataLength(w, o.Path))
 			d.check(o.Path, "data_bytes", len(o.Data), v.Limits().DataBytes)
 		case *op.Delete:
-			d.grow(v, o.Path, -1, -dataLength(w, o.Path))
+			d.grow(w, o.Path, -1, -dataLength(w, o.Path))
 		case *op.SetQuota:
-			if g := d.growthOf(v, o.Path); g != nil {
+			if g := d.growthOf(w, o.Path); g != nil {
 				g.Quota = o.Quota
 			}
 		}
@@ -84,7 +85,7 @@ func (d *demand) check(path, limit string, have int, most int64) {
 	}
 }
 
-func (d *demand) grow(v *fsm.View, path string, nodes int64, bytes int) {
+func (d *demand) grow(w *walk, path string, nodes int64, bytes int) {
 	each := nodeBytes
 	if op.Within(path, queue.Dir) {
 		each = queueNodeBytes
@@ -94,7 +95,7 @@ func (d *demand) grow(v *fsm.View, path string, nodes int64, bytes int) {
 		path = op.Parent(path)
 	}
 	for ; path != ""; path = op.Parent(path) {
-		if g := d.growthOf(v, path); g != nil {
+		if g := d.growthOf(w, path); g != nil {
 			g.nodes += nodes
 			g.bytes += int64(bytes)
 		}
@@ -102,18 +103,18 @@ func (d *demand) grow(v *fsm.View, path string, nodes int64, bytes int) {
 }
 
 // growthOf returns nil for a node without a quota.
-func (d *demand) growthOf(v *fsm.View, path string) *growth {
+func (d *demand) growthOf(w *walk, path string) *growth {
 	if g := d.quotas[path]; g != nil {
 		return g
 	}
-	usage, _ := v.Usage(path)
+	usage, _ := w.view.Usage(path)
 	if usage.Quota == (op.Quota{}) {
 		return nil
 	}
 	if d.quotas == nil {
 		d.quotas = map[string]*growth{}
 	}
-	d.quotas[path] = &growth{Usage: usage}
+	d.quotas[path] = &growth{Usage: usage, hidden: !w.view.May(path, w.Auth, op.Read)}
 	return d.quotas[path]
 }
 
@@ -149,6 +150,9 @@ func (g *growth) refusal() *Refusal {
 		what = "item"
 	}
 	detail := fmt.Sprintf("%s has room for %s, and the undo adds %d", holder, phrase.Plural(int(max(0, limit-have)), what), more)
+	if g.hidden {
+		detail = holder + " has no room for the undo"
+	}
 	return &Refusal{&op.Error{Code: op.QuotaExceeded, Path: g.Path, Detail: detail}, next + orForce}
 }
 

@@ -77,7 +77,11 @@ func (w *walk) overwrite(now, old *treefile.Node) error {
 	if now.Stat.Kind != old.Stat.Kind {
 		w.note("%s stays %s, and was %s; for that, delete it first", now.Path, now.Stat.Kind, old.Stat.Kind)
 	}
-	w.change(&treefile.Change{Path: now.Path, Old: now, New: new(*old)})
+	c := &treefile.Change{Path: now.Path, Old: now, New: new(*old)}
+	w.change(c)
+	if !c.ChangesData() && !c.ChangesACL() { // for example, an earlier attempt has restored it
+		return nil
+	}
 	return w.unchanged(now)
 }
 

@@ -196,7 +196,7 @@ func (w *walk) moved(e *past.Entry, from queue.Role, id string) bool {
 
 func (w *walk) push(e *past.Entry, id string) error {
 	q := &w.in.queue
-	standing, err := w.standingOf(e, id)
+	retries, err := w.retryStateOf(e, id)
 	if err != nil {
 		return err
 	}
@@ -205,14 +205,14 @@ func (w *walk) push(e *past.Entry, id string) error {
 		q.numbered = true
 		w.do(q.SkippingTo(q.next))
 	}
-	standing.Attempts = min(standing.Attempts, w.room().Ops/2)
-	w.do(q.PushingAgain(queue.Old{ID: id, Data: e.Old.Data, ACL: e.Old.OwnACL(), Standing: standing}, q.next, w.Now())...)
+	retries.Attempts = min(retries.Attempts, w.room().Ops/2)
+	w.do(q.PushingAgain(queue.Old{ID: id, Data: e.Old.Data, ACL: e.Old.OwnACL(), RetryState: retries}, q.next, w.Now())...)
 	q.next++
-	w.show("create", e.Path, strings.Join(append([]string{treefile.Preview(e.Old.Data)}, w.describe(standing)...), ", "))
+	w.show("create", e.Path, strings.Join(append([]string{treefile.Preview(e.Old.Data)}, w.describe(retries)...), ", "))
 	return w.dropLeftovers(e, id)
 }
 
-func (w *walk) describe(s queue.Standing) (words []string) {
+func (w *walk) describe(s queue.RetryState) (words []string) {
 	if s.Attempts > 0 {
 		words = append(words, "after "+phrase.Plural(int(s.Attempts), "attempt"))
 	}
@@ -228,15 +228,15 @@ func (w *walk) dropLeftovers(e *past.Entry, id string) error {
 	for _, n := range left {
 		role, _, _ := queue.RoleOf(n.Path)
 		inUse := role != queue.FirstDelay && (w.exists(e.Path) || n.Stat.Mzxid > e.Deleted)
-		if !inUse && w.claim(n.Path) {
+		if !inUse && w.markUsed(n.Path) {
 			w.part.first = append(w.part.first, &op.Delete{Path: n.Path, If: op.Cond{Version: op.AnyVersion, Mzxid: n.Stat.Mzxid}})
 		}
 	}
 	return err
 }
 
-// claim reports whether the current step hasn't used a path yet, and marks it as used.
-func (w *walk) claim(path string) bool {
+// markUsed reports whether the current step hasn't used a path yet, and marks it as used.
+func (w *walk) markUsed(path string) bool {
 	free := !w.used[path]
 	w.used[path] = true
 	return free
@@ -255,7 +255,7 @@ func (w *walk) setAside(e *past.Entry, id string) error {
 	}
 	free := func(path string) bool { return !w.exists(path) && !w.used[path] }
 	ops := w.in.queue.SettingAsideAgain(queue.Old{ID: id, Data: e.Old.Data, ACL: e.Old.OwnACL()}, about, free)
-	w.claim(ops[0].(*op.Create).Path)
+	w.markUsed(ops[0].(*op.Create).Path)
 	w.do(ops...)
 	w.show("create", e.Path, treefile.Preview(e.Old.Data))
 	return nil
@@ -278,12 +278,12 @@ func (w *walk) reinstate(e *past.Entry, role queue.Role, id string) (err error) 
 			return err
 		}
 		path, ops := op.Join(op.Parent(e.Path), x.ID), w.in.queue.Reinstating(x, w.Now())
-		if item == nil || item.Stat.Czxid > e.Created || len(ops) == 0 || w.exists(path) || !w.claim(path) {
+		if item == nil || item.Stat.Czxid > e.Created || len(ops) == 0 || w.exists(path) || !w.markUsed(path) {
 			continue
 		}
 		w.do(&op.Check{Path: item.Path, If: op.Cond{Version: op.AnyVersion, Mzxid: item.Stat.Mzxid}})
 		w.do(ops...)
-		w.show("change", item.Path, w.describe(x.Standing)...)
+		w.show("change", item.Path, w.describe(x.RetryState)...)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package undo
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -186,6 +187,33 @@ func (w *walk) visitLock(e *past.Entry) error {
 		return w.leaveToSessions(e)
 	}
 	return w.plain(e)
+}
+
+// servesLock reports whether an entry belongs to a lock or election with a path of its own. Such a directory may also have plain nodes,
+// so only two kinds count: the directory of a running term, and a node that keeps the lock closed, or would if it came back.
+func (w *walk) servesLock(e *past.Entry) bool {
+	if locknode.Blocks(op.Base(e.Path)) {
+		now, _ := w.Tree.Current(e.Path) // plain handles the error
+		if n := cmp.Or(e.Old, now); n != nil && n.Stat.Kind == op.TTL {
+			return w.exists(historyDir + op.Parent(e.Path))
+		}
+	}
+	if w.view.Line(e.Path).Held == 0 {
+		return false
+	}
+	now, _ := w.Tree.Current(e.Path) // plain handles the error
+	return now != nil && w.view.Read(&op.Term{Dir: e.Path, Token: now.Stat.Mzxid}, []op.Identity{op.Super}).Err == nil
+}
+
+// leaveLockNode is leaveToSessions for one such entry.
+func (w *walk) leaveLockNode(e *past.Entry) error {
+	what, dir := "election", e.Path
+	if w.view.Line(dir).Held == 0 {
+		what, dir = "lock", op.Parent(dir)
+	}
+	w.in = instance{kind: kind{what: what}, node: dir}
+	defer func() { w.in = instance{} }()
+	return w.leaveToSessions(e)
 }
 
 // visitFence never lowers the token of a register.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/history"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/op"
 )
@@ -66,6 +67,53 @@ func TestRollback(t *testing.T) {
 	}
 }
 
+// TestElectionWithOwnPath: an undo doesn't end the term of an election that is outside of /elections.
+func TestElectionWithOwnPath(t *testing.T) {
+	r := newRig(t, 1, 16<<20)
+	campaign := func() *lock.Term {
+		e, _ := lock.NewElection(r.Open(), lock.Candidacy{Name: "/shop/leader"})
+		term, err := e.Campaign(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return term
+	}
+	r.do(put("/shop/leader/url", "right"))
+	first := campaign()
+	zxid := r.View().Zxid()
+	r.do(put("/shop/leader/url", "wrong"))
+	first.Resign(ctx)
+	second := campaign()
+	u, err := r.undoOf(r.reader().At(ctx, "/shop", true, history.Moment{Zxid: zxid}))
+	if err == nil {
+		_, err = u.Apply(ctx, func(int, int) {})
+	}
+	leader, _ := lock.LeaderOf(ctx, r.operator, "/shop/leader")
+	if url := r.contents("/shop")["/shop/leader/url"]; err != nil || url != "right" || leader.Token != second.Token {
+		t.Errorf("Apply() = %v; the url is %q, and the term %d, want %d", err, url, leader.Token, second.Token)
+	}
+}
+
+// TestNewerTimerWithOwnPath: an undo doesn't open a lock that a minimum hold keeps closed. The timer of a transfer is the same node.
+func TestNewerTimerWithOwnPath(t *testing.T) {
+	r := newRig(t, 1, 16<<20)
+	r.do(put("/shop/url", "right"))
+	zxid := r.View().Zxid()
+	l, _ := lock.NewLock(r.Open(), lock.Spec{Name: "/shop/job", Options: lock.Options{AtLeast: time.Hour}})
+	g, err := l.Acquire(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.Release(ctx)
+	u, err := r.undoOf(r.reader().At(ctx, "/shop", true, history.Moment{Zxid: zxid}))
+	if err == nil {
+		_, err = u.Apply(ctx, func(int, int) {})
+	}
+	if _, kept := r.contents("/shop")["/shop/job/at-least"]; err != nil || !kept {
+		t.Errorf("Apply() = %v, and has left %v, want the minimum hold", err, r.contents("/shop"))
+	}
+}
+
 // TestWriteAfterComparison: what the user hasn't seen isn't overwritten.
 func TestWriteAfterComparison(t *testing.T) {
 	r := newRig(t, 1, 16<<20)
@@ -77,6 +125,41 @@ func TestWriteAfterComparison(t *testing.T) {
 	u.Compared = zxid + 1
 	if _, err := u.Apply(ctx, func(int, int) {}); !errors.Is(err, &op.Error{Code: op.BadVersion}) || r.contents("/a")["/a"] != "unseen" {
 		t.Errorf("Apply() = %v, and the nodes are %v; want bad_version, and no change", err, r.contents("/a"))
+	}
+}
+
+// TestRepeatedWithComparison: a repetition passes over what the first attempt has restored, and keeps newer nodes.
+func TestRepeatedWithComparison(t *testing.T) {
+	r := newRig(t, 1, 16<<20)
+	r.do(put("/a", "old"))
+	zxid := r.View().Zxid()
+	r.do(put("/a", "wrong"))
+	for attempt := range 2 {
+		u, _ := r.undoOf(r.reader().At(ctx, "/a", true, history.Moment{Zxid: zxid}))
+		u.Compared = zxid + 1
+		err := u.Tree.EndAt(ctx, u.Compared)
+		if err == nil {
+			_, err = u.Apply(ctx, func(int, int) {})
+		}
+		r.do(put(fmt.Sprint("/a/", attempt), ""))
+		if got := r.contents("/a"); err != nil || got["/a"] != "old" || len(got) != 2+attempt {
+			t.Fatalf("attempt %d returns %v, and the nodes are %v; want the old data and the newer nodes", attempt, err, got)
+		}
+	}
+}
+
+// TestHiddenQuota: a refusal has the numbers of a quota only if the caller may read its node.
+func TestHiddenQuota(t *testing.T) {
+	r := newRig(t, 1, 16<<20)
+	r.fill("/teams/shop/cart", 5)
+	r.remove("/teams/shop/cart")
+	r.do(&op.SetQuota{Path: "/teams", Quota: op.Quota{HardCount: 5}})
+	if _, err := r.bringBack("/teams/shop"); !strings.Contains(fmt.Sprint(err), "room for 3 nodes") {
+		t.Errorf("with the right to read /teams, the undo returns %v; want its room", err)
+	}
+	r.do(&op.SetACL{Path: "/teams", Version: op.AnyVersion, ACL: []op.ACL{{Scheme: "ip", ID: "10.0.0.1", Perms: op.AllPerm}}})
+	if _, err := r.bringBack("/teams/shop"); !errors.Is(err, &op.Error{Code: op.QuotaExceeded}) || strings.ContainsAny(err.Error(), "0123456789") {
+		t.Errorf("without that right, the undo returns %v; want quota_exceeded without numbers", err)
 	}
 }
 
@@ -123,6 +206,27 @@ func TestDeletionThatFillsJournal(t *testing.T) {
 	defer r.journal.Stretch()()
 	if report, err := r.bringBack(dir); err != nil || report.Changes() != 1901 {
 		t.Errorf("the undo returns %+v, %v; want 1901 changes", report, err)
+	}
+}
+
+// TestHighestSequenceNumber: a directory comes back with the highest number of all its lives.
+func TestHighestSequenceNumber(t *testing.T) {
+	for _, lives := range [][]int{{5, 1, 1}, {1, 5, 1}, {1, 1, 5}} {
+		r := newRig(t, 1, 16<<20)
+		child := &op.Create{Path: "/a/n-", Sequence: true, Parents: true}
+		for _, children := range lives {
+			for range children {
+				r.do(child)
+			}
+			r.first = 0
+			r.remove("/a")
+		}
+		if _, err := r.bringBack("/a"); err != nil {
+			t.Fatal(err)
+		}
+		if res, err := r.Guest().Do(ctx, child); err != nil || res.Path < "/a/n-0000000005" {
+			t.Errorf("after lives with %v children, Create returns %+v, %v; want a number from 5 on", lives, res, err)
+		}
 	}
 }
 

@@ -21,16 +21,21 @@ type walk struct {
 	view *fsm.View       // from which the current step is planned
 	step *step           // so far
 	part *step           // what the current entry adds to it
-	used map[string]bool // see claim
+	used map[string]bool // see markUsed
 
 	lacksParent bool // the parent of the tree's root was missing
 
-	most  int    // entries of a step; see run
-	lead  uint64 // see outrun
-	known known  // about the items of queues that lie ahead
+	most      int       // entries of a step; see run
+	lead      uint64    // see outrun
+	scanCache scanCache // about the items of queues that lie ahead
 }
 
-// position is all that a walk changes while it plans. Going back to a copy plans a step again.
+// position is how far a walk has come. Going back to a copy plans a step again. Planning changes three other fields, which needn't
+// go back:
+//
+//   - used is emptied for each step, and a step ends when it goes back.
+//   - lacksParent is set again whenever the first step is planned.
+//   - scanCache only saves scans, which a lookup repeats if it finds nothing.
 type position struct {
 	after  string // the last path that was visited
 	ended  bool
@@ -146,6 +151,9 @@ func (w *walk) visit(e *past.Entry) error {
 	}
 	if w.in.node == "" {
 		w.in = instanceOf(e)
+	}
+	if w.in.node == "" && w.servesLock(e) {
+		return w.leaveLockNode(e)
 	}
 	if w.in.node == "" {
 		return w.plain(e)

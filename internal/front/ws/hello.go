@@ -127,7 +127,9 @@ func (c *conn) greet(f *frame.Hello) (*frame.Welcome, error) {
 	c.mu.Unlock()
 	// Lower numbers were used on earlier connections, so a write with one of them is a repetition.
 	c.session.seq = info.NextSeq - 1
-	c.session.resumed = f.Resume != nil
+	if f.Resume != nil {
+		c.session.resumedAt = res.Zxid
+	}
 	return w, nil
 }
 

@@ -5,8 +5,11 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
+	"time"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/base/iolock"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/rest/bind"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
@@ -28,6 +31,11 @@ func NewMessage(i *spec.Info, newIn func() any, f func(context.Context, handler.
 		if n, ok := in.(named); ok {
 			k.name, k.dir = directory(o, n)
 		}
+		if r, ok := in.(*spec.Registration); ok {
+			k.registers = true
+			k.name, k.instance = r.Service, r.Instance
+			k.dir = handler.InstancePath(&r.InstanceName)
+		}
 		if p, ok := in.(acquiring); ok {
 			k.acquires = true
 			k.owner = p.Owned()
@@ -35,18 +43,15 @@ func NewMessage(i *spec.Info, newIn func() any, f func(context.Context, handler.
 			p.Observing().Wait = &k.wait
 		}
 		k.run = func(ctx context.Context, x *recipeConn, k *recipeRequest) (any, *handler.Held, error) {
-			p := &participant{x.Conn, x, k}
+			p := &participant{Conn: x.Conn, recipeConn: x, k: k}
 			if i.Method != http.MethodDelete {
 				p.BeginClaim(false)
 			}
 			form, held, err := f(ctx, p, in)
 			if err == nil && x.wait.Err() == nil {
-				err = p.Deliver()
-			}
-			if err == nil && x.wait.Err() == nil {
 				return form, held, nil
 			}
-			withdrawn := p.Undelivered(err == nil)
+			withdrawn := p.Undelivered(p.granted)
 			if err == nil && withdrawn { // the last frames of the connection may still reach the client
 				return nil, nil, op.Errorf(op.Draining, "the connection is ending; send the request again on another one")
 			}
@@ -80,7 +85,8 @@ func directory(o *bind.Object, in named) (name, dir string) {
 type participant struct {
 	handler.Conn // a copy of that in recipeConn, with the claim of the request
 	*recipeConn
-	k *recipeRequest
+	k       *recipeRequest
+	granted bool // the recipe has succeeded
 }
 
 var (
@@ -92,37 +98,58 @@ func (x *participant) Connected() context.Context { return x.wait }
 
 func (x *participant) Waiting(ahead int) { x.c.moved(x.k, ahead) }
 
-// Lease is empty: the connection keeps the session alive.
-func (x *participant) Lease(string) spec.Lease { return spec.Lease{} }
+func (x *participant) TTL() time.Duration {
+	x.c.mu.Lock()
+	defer x.c.mu.Unlock()
+	return x.c.session.Timeout()
+}
 
-// Resume also removes the session from the wait queue where no request of this connection waits. Those nodes belong to
-// earlier claims, so it acts outside of the request's claim.
-func (x *participant) Resume(hold func(op.Zxid) error) (bool, error) {
-	if !x.resumed {
+// Grant returns an empty lease: the connection keeps the session alive.
+func (x *participant) Grant(handler.URLs) (spec.Lease, error) {
+	x.granted = true
+	if x.wait.Err() != nil {
+		return spec.Lease{}, nil
+	}
+	return spec.Lease{}, x.Deliver()
+}
+
+// Resume gives a request one of the grants that the session had before this connection. A client that reconnects repeats its
+// request, and may have missed the grant. It must not wait behind itself.
+//
+// Resume also removes such waiters of the session from the wait queue. Those nodes belong to earlier claims, so it acts outside of the
+// request's claim.
+func (x *participant) Resume(fits func(*lock.Participant) bool, hold func(op.Zxid) error) (bool, error) {
+	old := x.inherited
+	if old == nil {
 		return false, nil
 	}
-	// A client that reconnects repeats its request, and may have missed a grant. It gets that grant instead of waiting behind
-	// itself.
+	old.mu.Lock()
+	defer old.mu.Unlock()
 	holders, waiters, err := lock.Own(x.Ctx, x, x.k.dir)
 	if err != nil {
 		return false, err
 	}
-	for _, h := range holders {
-		if !x.left(&h) {
-			continue
-		}
+	other := func(p lock.Participant) bool {
+		return p.Token > old.until || old.taken[p.Path] || p.Owner != cmp.Or(x.k.owner, p.Session.String()) || !fits(&p)
+	}
+	left := slices.DeleteFunc(waiters, other)
+	for _, h := range slices.DeleteFunc(holders, other) {
 		err := hold(h.Token)
 		if err == nil {
 			err = x.recipeConn.Adopt(x.Ctx, h.Path, true)
 		}
-		if !errors.Is(err, &op.Error{Code: op.NotHolder}) {
-			return err == nil, err
+		switch {
+		case err == nil:
+			old.taken[h.Path] = true
+			return true, nil
+		case errors.Is(err, lock.ErrHandover): // the leader may still be stopping
+		case errors.Is(err, &op.Error{Code: op.NotHolder}):
+			left = append(left, h)
+		default:
+			return false, err
 		}
 	}
-	for _, w := range append(holders, waiters...) {
-		if !x.left(&w) {
-			continue
-		}
+	for _, w := range left {
 		if err := lock.Withdraw(x.recipeConn, w); err != nil {
 			return false, err
 		}
@@ -130,20 +157,12 @@ func (x *participant) Resume(hold func(op.Zxid) error) (bool, error) {
 	return false, nil
 }
 
-// left reports whether p belongs to this session and owner, but to no request of this connection.
-func (x *participant) left(p *lock.Participant) bool {
-	if p.Session != x.Session() || p.Owner != cmp.Or(x.k.owner, p.Session.String()) {
-		return false
-	}
-	x.c.mu.Lock()
-	defer x.c.mu.Unlock()
-	for other := range x.c.recipes.open {
-		same := other != x.k && other.acquires && other.kind == x.k.kind && other.dir == x.k.dir && other.owner == x.k.owner
-		if same && (other.held == nil || other.token == p.Token) {
-			return false
-		}
-	}
-	return true
+// inheritance says which nodes of a resumed session are from its earlier connections.
+type inheritance struct {
+	until op.Zxid // the zxid of the attachment
+
+	mu    iolock.Mutex    // held during Resume, so that two requests never get the same grant
+	taken map[string]bool // paths of the nodes that a request of this connection has got
 }
 
 func (x *participant) Withdraw(dir string, token op.Zxid) (op.Zxid, bool, error) {
@@ -156,7 +175,10 @@ func (x *participant) Withdraw(dir string, token op.Zxid) (op.Zxid, bool, error)
 	return mine.token, !x.c.settle(mine), nil
 }
 
-func (x *participant) Drop(string) {}
+func (x *participant) Drop() {}
+
+// ForgetKey does nothing, because these requests have no keys.
+func (x *participant) ForgetKey() {}
 
 // cancelWait cancels the wait of a request, and returns when it has ended.
 func (k *recipeRequest) cancelWait() {
@@ -168,7 +190,7 @@ func (k *recipeRequest) cancelWait() {
 func (c *conn) settle(k *recipeRequest) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.recipes.open, k)
+	c.forgetLocked(k)
 	return k.held != nil
 }
 
@@ -189,7 +211,11 @@ func appendLost(b []byte, k *recipeRequest, why, detail string) []byte {
 		token = "term"
 	}
 	b = append(append(append(b, `{"`...), k.kind...), `":{"name":`...)
-	b = encode.AppendZxid(append(encode.AppendString(b, k.name), ','), token, k.token)
+	b = encode.AppendString(b, k.name)
+	if k.registers {
+		b = encode.AppendString(append(b, `,"instance":`...), k.instance)
+	}
+	b = encode.AppendZxid(append(b, ','), token, k.token)
 	b = encode.AppendString(append(b, `,"lost":`...), why)
 	if detail != "" {
 		b = encode.AppendString(append(b, `,"detail":`...), detail)

@@ -28,15 +28,17 @@ const maxRecipeRequests = 128
 
 // recipeRequest is one such request. The fields after run are guarded by conn.mu.
 type recipeRequest struct {
-	id       uint64
-	verb     string
-	kind     string // "lock", "election" or another kind of object
-	acquires bool   // the request acquires something, and may wait for it
-	dir      string
-	name     string
-	owner    string        // as in the request
-	wait     time.Duration // maximum time, or handler.AsLongAsConnected
-	run      func(ctx context.Context, x *recipeConn, k *recipeRequest) (form any, held *handler.Held, err error)
+	id        uint64
+	verb      string
+	kind      string // "lock", "election" or another kind of object
+	acquires  bool   // the request acquires something, and may wait for it
+	registers bool   // the request registers an instance, whose path is dir
+	instance  string
+	dir       string
+	name      string
+	owner     string        // as in the request
+	wait      time.Duration // maximum time, or handler.AsLongAsConnected
+	run       func(ctx context.Context, x *recipeConn, k *recipeRequest) (form any, held *handler.Held, err error)
 
 	req      *request
 	cancel   context.CancelFunc
@@ -50,19 +52,20 @@ type recipeRequest struct {
 
 // recipes is the part of a connection that has these requests. All fields except going are guarded by conn.mu.
 type recipes struct {
-	open  map[*recipeRequest]bool
-	going sync.WaitGroup
-	conn  *recipeConn // created for the first request
+	open      map[*recipeRequest]bool
+	instances map[op.Zxid]bool // the tokens of the requests in open that watch an instance
+	going     sync.WaitGroup
+	conn      *recipeConn // created for the first request
 }
 
 // recipeConn gives recipes access to the session of the connection.
 type recipeConn struct {
 	handler.Conn
-	c       *conn
-	resumed bool
-	end     context.CancelCauseFunc
-	wait    context.Context // ends with the connection
-	hangUp  context.CancelFunc
+	c         *conn
+	inherited *inheritance // nil unless the session was resumed
+	end       context.CancelCauseFunc
+	wait      context.Context // ends with the connection
+	hangUp    context.CancelFunc
 }
 
 // recipeConn returns the recipeConn of this connection. Only the reader calls it.
@@ -71,13 +74,17 @@ func (c *conn) recipeConn() *recipeConn {
 	defer c.mu.Unlock()
 	x := c.recipes.conn
 	if x == nil {
-		x = &recipeConn{c: c, resumed: c.session.resumed}
+		x = &recipeConn{c: c}
+		if c.session.resumedAt != 0 {
+			x.inherited = &inheritance{until: c.session.resumedAt, taken: map[string]bool{}}
+		}
 		x.Conn = handler.Conn{
 			Backend: c.s.backend, Guard: c.s.guard, Timeout: c.s.limits.RequestTimeout, Client: x, ID: c.session.ID(), Epoch: c.session.Epoch(),
 		}
 		x.Ctx, x.end = context.WithCancelCause(context.Background())
 		x.wait, x.hangUp = context.WithCancel(x.Ctx)
 		c.recipes.conn, c.recipes.open = x, make(map[*recipeRequest]bool)
+		c.recipes.instances = make(map[op.Zxid]bool)
 	}
 	if c.ending != nil { // sessionChanged may have been called before x existed
 		x.hangUp()
@@ -109,12 +116,8 @@ func (c *conn) startRecipe(r *request, k *recipeRequest) {
 	}
 	c.releaseMessage(r)
 	x := c.recipeConn()
-	ctx := x.wait
-	if k.wait == handler.AsLongAsConnected {
-		ctx, k.cancel = context.WithCancel(ctx)
-	} else {
-		ctx, k.cancel = context.WithTimeout(ctx, k.wait)
-	}
+	ctx, cancel := handler.Within(x.wait, k.wait)
+	k.cancel = cancel
 	k.req, k.answered = r, make(chan struct{})
 	if err := c.admit(k); err != nil {
 		k.cancel()
@@ -134,23 +137,26 @@ func (c *conn) startRecipe(r *request, k *recipeRequest) {
 }
 
 // admit adds a request unless the connection has too many. Requests that release something have a higher limit, so that
-// they are possible when no more can be acquired.
+// they are possible when no more can be acquired. Registered instances don't count.
 func (c *conn) admit(k *recipeRequest) error {
 	most := maxRecipeRequests
 	if !k.acquires {
 		most *= 2
 	} else if err := c.s.guard.Throttle(c.who()); err != nil {
 		return err
-	} else if err := c.s.frontend.Polls.Take(c.who().Client, 1); err != nil {
-		return err
+	}
+	if k.lasts() {
+		if err := c.s.frontend.Polls.Take(c.who().Client, 1); err != nil {
+			return err
+		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.recipes.open) < most {
+	if len(c.recipes.open)-len(c.recipes.instances) < most {
 		c.recipes.open[k] = true
 		return nil
 	}
-	if k.acquires {
+	if k.lasts() {
 		c.s.frontend.Polls.Give(c.who().Client, 1)
 	}
 	return &op.Error{
@@ -159,12 +165,25 @@ func (c *conn) admit(k *recipeRequest) error {
 	}
 }
 
+// lasts reports whether the request may wait, or watch what it holds.
+func (k *recipeRequest) lasts() bool { return k.acquires || k.registers }
+
 // dismiss is called at the end of a request's goroutine.
 func (c *conn) dismiss(k *recipeRequest) {
 	k.cancel()
-	if k.acquires {
+	if k.lasts() {
 		c.s.frontend.Polls.Give(c.who().Client, 1)
 	}
+}
+
+// forgetLocked removes a request, and reports whether it was open.
+func (c *conn) forgetLocked(k *recipeRequest) bool {
+	open := c.recipes.open[k]
+	delete(c.recipes.open, k)
+	if open && k.registers && k.held != nil {
+		delete(c.recipes.instances, k.token)
+	}
+	return open
 }
 
 // runRecipe carries out a request and answers it. If something was granted, it waits for its loss and reports
@@ -202,17 +221,23 @@ func (c *conn) answerRecipe(k *recipeRequest, form any, held *handler.Held, err 
 	if !c.recipes.open[k] {
 		return false
 	}
-	if err != nil || held == nil {
-		delete(c.recipes.open, k)
+	if err != nil || (k.registers && c.recipes.instances[held.Token]) { // an earlier request watches an instance that has only changed
+		held = nil
+	}
+	if held == nil {
+		c.forgetLocked(k)
 	} else {
 		k.held, k.token = held, held.Token
+	}
+	if held != nil && k.registers {
+		c.recipes.instances[k.token] = true
 	}
 	if k.waited {
 		k.req.start = c.s.uptime() // the metrics don't include the wait
 	}
 	k.req.form, k.req.err = form, err
 	c.finishLocked(k.req)
-	return err == nil && held != nil
+	return held != nil
 }
 
 // endWait marks the wait as ended. Only the request's goroutine calls it, and may do so twice.
@@ -244,8 +269,7 @@ func (c *conn) lose(k *recipeRequest, why, detail string) {
 }
 
 func (c *conn) loseLocked(k *recipeRequest, why, detail string) {
-	if c.recipes.open[k] {
-		delete(c.recipes.open, k)
+	if c.forgetLocked(k) {
 		q := c.queueLocked()
 		q.losses = append(q.losses, appendLost(nil, k, why, detail))
 	}
@@ -266,7 +290,7 @@ func (c *conn) endRecipesLocked(leaving bool) {
 		case !leaving:
 			c.loseLocked(k, op.SessionExpired.String(), "")
 		}
-		delete(c.recipes.open, k)
+		c.forgetLocked(k)
 	}
 	c.recipes.conn.end(handler.ErrSessionEnded)
 }
@@ -297,7 +321,8 @@ func (c *conn) recipeRequestOf(kind, dir string, token op.Zxid) (*recipeRequest,
 	defer c.mu.Unlock()
 	var found *recipeRequest
 	for k := range c.recipes.open {
-		if !k.acquires || k.kind != kind || k.dir != dir || (token != 0 && k.token != token) {
+		holdsOrWaits := k.acquires || k.held != nil
+		if !holdsOrWaits || k.kind != kind || k.dir != dir || (token != 0 && k.token != token) {
 			continue
 		}
 		if found != nil {

@@ -68,8 +68,8 @@ func TestMemoryOfWatches(t *testing.T) {
 			}
 			c.call(jute.OK, jute.OpSetWatches, jute.AppendStrings(jute.AppendStrings(jute.AppendStrings(make([]byte, 8), nil), paths), nil))
 		}
-		each, alone := (liveHeap()-before)/watches, int64(frontend.WatchesOf(memory))
-		if w.server.watches.count() != watches || alone < 5_000_000 || 2*alone*each > memory/3 {
+		each, alone := (liveHeap()-before)/watches, int64(frontend.WatchesOf(memory)/2)
+		if w.server.watches.count() != watches || alone < 5_000_000 || each > frontend.ZooKeeperWatchBytes {
 			w.Errorf("%d watches take %d bytes each, and a client may have %d", w.server.watches.count(), each, alone)
 		}
 	})

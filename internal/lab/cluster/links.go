@@ -168,3 +168,6 @@ func classify(frame replica.Message) (kind string, index uint64) {
 	}
 	return kind, index
 }
+
+// Queued is false, because the links hold frames back on purpose, so yielding to them would gain nothing.
+func (l *links) Queued() bool { return false }

@@ -90,7 +90,7 @@ export function Player({ run, send }) {
     <${Verdicts} run=${run} events=${events} model=${model} read=${read} onModel=${(id = '') => choose({ model: id })} />
     <div class="rest">
       <p class="note">
-        Bands show each member’s value of <code>${scenario.path}</code> at its position (zxid). Dashed arrows confirm a read. Waits are shortened.
+        Bands show each member’s value of <code>${scenario.path}</code> at its position (zxid). Dashed arrows confirm a read. Hatched areas are faults. Waits are shortened.
       </p>
       ${send && html`<${Controls} run=${run} send=${act} />`}
       <div class="text">

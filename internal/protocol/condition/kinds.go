@@ -148,6 +148,16 @@ var (
 		Repair: "move the directory back, or make it writable: the member then goes on by itself; " +
 			"before you stop it, for example for fsck, take a backup; coord doctor has the steps",
 	})
+	DirectoryDeleted = define(Kind{
+		ID: "data-dir-deleted", Name: "data-dir", Severity: Critical, Error: true,
+		Problem: "this member has lost its whole data directory, and takes no writes until it restarts",
+		Repair: "wait until the member has saved its data there again, which may-stop checks, and restart it with that directory; " +
+			"a copy that was made while it ran may lack writes",
+	})
+	FilesRepaired = define(Kind{
+		Name: "repaired", Severity: Note, Lasts: 24 * time.Hour, Problem: "this member has repaired its files",
+		Repair: "check the disk (see dmesg and smartctl), and keep cleanup jobs out of the data directory; this report ends after a day",
+	})
 	VolatileStorage = define(Kind{
 		Name: "storage", Severity: Note, Problem: "a directory is on storage that doesn't last",
 		Repair: "stop the member, move NAME to a disk or a persistent volume, and start it again",
@@ -183,6 +193,15 @@ var (
 	MemoryUsedUp = define(Kind{
 		ID: "memory-used-up", Name: "memory", Severity: Critical, Problem: "the member's memory is nearly used up: writes are refused, and clients get less",
 		Repair: startWorkers + "add memory, delete data, or lower the limits that were raised above their defaults",
+	})
+	MemoryShrunk = define(Kind{
+		ID: "memory-shrunk", Name: "memory", Severity: Warning, Early: true,
+		Problem: "the member has less memory than at its start, so its limits may not keep it from being killed",
+		Repair:  "give the memory back, or restart the member if the data fits into a third of what is left",
+	})
+	NoRoomForFailover = define(Kind{
+		ID: "failover", Name: "watches", Severity: Note, Problem: "this member has so many clients that the others may lack room for them after a loss",
+		Repair: "add memory, raise the option that the cause names, or spread the clients over more members",
 	})
 	MemoryHoldsUpgrade = define(Kind{
 		ID: "memory-upgrade", Name: "memory", Severity: Warning, Early: true,

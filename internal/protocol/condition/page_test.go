@@ -39,11 +39,13 @@ func TestPage(t *testing.T) {
 			t.Fatalf("add the heading \"### `%s`\" to docs/conditions.md, with a paragraph that says when a member reports it", name)
 		}
 		fmt.Fprintf(&b, "\n### `%s`\n\n%s\n", name, paragraphs[name])
+		var ids []string
 		for _, k := range kinds {
 			if k.Name == name {
-				b.WriteString(listItem(k))
+				ids = append(ids, fmt.Sprintf("`%s` (%s)", k.ID, k.Severity))
 			}
 		}
+		fmt.Fprintf(&b, "Kinds: %s\n", strings.Join(ids, ", "))
 	}
 	if b.String() == sections {
 		return
@@ -54,12 +56,4 @@ func TestPage(t *testing.T) {
 	if err := os.WriteFile(page, []byte(before+begin+b.String()+end+after), 0o644); err != nil {
 		t.Fatal(err)
 	}
-}
-
-func listItem(k *Kind) string {
-	repair := k.Repair
-	if k.Command != "" {
-		repair += ": `" + k.Command + "`"
-	}
-	return fmt.Sprintf("- `%s`, %s: *%s.*\n  Repair: %s.\n", k.ID, k.Severity, k.Problem, repair)
 }

@@ -161,7 +161,7 @@ var table = map[op.Code]Info{
 	},
 	op.NotHolder: {
 		Title: "Not the holder", Status: 409, Exit: 4, ZooKeeper: -102,
-		HTTP:    "Acquire it first. Another client holds it, or waits before you.",
+		HTTP:    "The grant has ended, or was never yours. Stop the work that needs it, and acquire it again.",
 		Command: "acquire it first; another client holds it, or waits before you",
 		Go:      "Stop the work that the lock protects, and acquire it again.",
 	},

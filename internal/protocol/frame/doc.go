@@ -42,8 +42,7 @@
 // # Newer verbs
 //
 // In the handshake, a member names the verbs that it can decode, in the header Coord-Verbs. It responds to any other verb with a
-// reply whose error is unsupported, and keeps the connection. A member of release 0.5 has no such header. It has the verbs up to
-// 43, and closes the connection at a later one.
+// reply whose error is unsupported, and keeps the connection.
 //
 // A write also gets unsupported until the cluster has the verb's state version, which is 5 for these:
 //

@@ -81,9 +81,9 @@ func (m *Member) Has(k *condition.Kind, subject string) bool {
 	return slices.ContainsFunc(m.Conditions, func(c op.MemberCondition) bool { return c.Kind == k.ID && c.Subject == subject })
 }
 
-// holdsWrite reports whether the member repeats a write that has failed. Members of release 0.5 report a slow disk then too.
+// holdsWrite reports whether the member repeats a write that has failed, or acknowledges none.
 func (m *Member) holdsWrite() bool {
-	return m.Has(condition.DirectoryMoved, "") || m.Has(condition.LowSpace, condition.LogWrite)
+	return m.Has(condition.DirectoryMoved, "") || m.Has(condition.DirectoryDeleted, "") || m.Has(condition.LowSpace, condition.LogWrite)
 }
 
 // reported is a condition of one member.
@@ -127,8 +127,6 @@ func (r *Report) explains(m *Member, c op.MemberCondition) bool {
 	switch c.Kind {
 	case condition.NotServing.ID:
 		return r.Status == NoQuorum || r.isEmpty(m) || r.isOlderCopy(m) || m.Has(condition.JoinRefused, "") || m.holdsWrite()
-	case condition.SlowDisk.ID:
-		return m.holdsWrite()
 	case condition.NextStart.ID:
 		return m.Has(condition.DirectoryMoved, "") && (c.Cause == m.cause(condition.DirectoryMoved, "") || c.Subject == dataDirOption)
 	case condition.NoAdminSocket.ID:

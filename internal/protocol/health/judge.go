@@ -240,10 +240,12 @@ func (r *Report) withQuorum() {
 
 // margin says how many more members may fail.
 func (r *Report) margin() string {
-	switch left := r.Up - r.Needed; left {
-	case 0:
+	switch left := r.Up - r.Needed; {
+	case left == 0:
 		return "one more loss stops writes"
-	case 1:
+	case r.anyHas(condition.NoRoomForFailover, ""):
+		return "one more loss keeps the quorum, but the other members may lack room for all clients"
+	case left == 1:
 		return "one more loss is survived"
 	default:
 		return fmt.Sprintf("%d more losses are survived", left)

@@ -51,6 +51,14 @@ func TestConditionOfAnotherMember(t *testing.T) {
 	}
 }
 
+func TestNoPromiseWithoutRoomForClients(t *testing.T) {
+	own := leaderOf(3)
+	own.Members[1].Conditions = []op.MemberCondition{Export(condition.Condition{Kind: condition.NoRoomForFailover})}
+	if r := Judge([]*Report{own}, nil); r.Status != Healthy || !strings.Contains(r.Meaning[0], "may lack room for all clients") {
+		t.Errorf("%v: %q", r.Status, r.Meaning)
+	}
+}
+
 // A member that should have sent its conditions isn't taken for healthy.
 func TestUnknownConditions(t *testing.T) {
 	for code, want := range map[Code]Verdict{Mute: Degraded, "": Healthy} {
@@ -99,11 +107,11 @@ func TestStartIsNoOutage(t *testing.T) {
 	}
 }
 
-// A member that holds its writes back counts as down. The advice to start it, or to check its disk, would be wrong.
+// A member that holds its writes back counts as down. The advice to start it would be wrong.
 func TestMovedDirectoryOfAnotherMember(t *testing.T) {
 	own := leaderOf(3)
 	own.Members[2].Up = false
-	for _, k := range []*condition.Kind{condition.DirectoryMoved, condition.NextStart, condition.SlowDisk, condition.NotServing} {
+	for _, k := range []*condition.Kind{condition.DirectoryMoved, condition.NextStart, condition.NotServing} {
 		own.Members[2].Conditions = append(own.Members[2].Conditions, Export(condition.Condition{Kind: k}))
 	}
 	r := Judge([]*Report{own}, nil)

@@ -86,6 +86,8 @@ type Journal interface {
 	// no older ones of that directory. A record is valid during the call. Scan has left out no record after the horizon that f
 	// has asked for.
 	Scan(ctx context.Context, q Query, f func(*Record, Ref) bool) (Horizon, error)
+	// Stretch lets the journal exceed its size until end is called.
+	Stretch() (end func())
 }
 
 // Ref is the place of a record in the journal.

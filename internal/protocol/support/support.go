@@ -5,20 +5,27 @@
 //
 // A member names its highest state version to other members on each tick, and to clients in [VersionHeader]. In the handshake of
 // a WebSocket it also names its verbs.
+//
+// # Code for the previous release
+//
+// Code that serves only members of the oldest release in the window has a comment with the words "members of release", followed by
+// that release's number, on one line. So has a constant in package stateversion that only guards a kind of frame. When the window
+// moves, git grep -i with these words lists what can go. Code for old clients, commands or data stays, so its comments use
+// other words.
 package support
 
 import "github.com/coord-kv/coord/internal/protocol/manual"
 
 // The oldest release in the window, and the highest state version that it supports.
 const (
-	OldestRelease = "0.5"
-	OldestVersion = 5
+	OldestRelease = "0.6"
+	OldestVersion = 6
 )
 
 // WayToUpgrade says how to upgrade a cluster that is older than the window, for messages.
 var WayToUpgrade = "upgrade the members to release " + OldestRelease + " first, with the command of that release; " +
 	"or stop all members, and start them with this release. See " + manual.Ref("docs/upgrading.md")
 
-// VersionHeader is in each HTTP response of a member, and has the highest state version that it supports. Members up to
-// release 0.5 don't send it.
+// VersionHeader is in each HTTP response of a member, and has the highest state version that it supports. Members before
+// release 0.6 don't send it.
 const VersionHeader = "Coord-Max-State-Version"

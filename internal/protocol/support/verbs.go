@@ -21,9 +21,6 @@ import (
 // VerbsHeader is in the response to the handshake of a WebSocket. It has the names of the verbs that the member can decode.
 const VerbsHeader = "Coord-Verbs"
 
-// lastUnnamed is the last verb of release 0.5, whose members send no VerbsHeader, and close the connection at any later verb.
-const lastUnnamed = op.VerbReceive
-
 // writeVersions has the state version from which all members can decode a write of a client. Other verbs need none.
 var writeVersions = map[op.Verb]uint32{
 	op.VerbRaiseSequence: stateversion.RaiseSequence,
@@ -42,12 +39,13 @@ func Verbs() string {
 // Lacking has the verbs of this release that a member can't decode. It is usually empty.
 type Lacking []op.Verb
 
-// LackingIn returns the verbs that a member lacks, given its VerbsHeader.
+// LackingIn returns the verbs that a member lacks, given its VerbsHeader. If a proxy has dropped the header, the member refuses them.
 func LackingIn(header string) Lacking {
+	if header == "" {
+		return nil
+	}
 	named := strings.Split(strings.ReplaceAll(header, " ", ""), ",")
-	return slices.DeleteFunc(op.Verbs(), func(v op.Verb) bool {
-		return slices.Contains(named, v.String()) || (header == "" && v <= lastUnnamed)
-	})
+	return slices.DeleteFunc(op.Verbs(), func(v op.Verb) bool { return slices.Contains(named, v.String()) })
 }
 
 // Check returns an error if the member can't decode o, which may be nil.

@@ -9,11 +9,10 @@ import (
 )
 
 func TestLackingIn(t *testing.T) {
-	since05 := Lacking(op.Verbs()[op.VerbReceive:])
 	for header, want := range map[string]Lacking{
 		Verbs():              nil,
 		Verbs() + ", future": nil,
-		"":                   since05,
+		"":                   nil,
 		strings.Replace(Verbs(), ",rank,", ",", 1): {op.VerbRank},
 	} {
 		if got := LackingIn(header); !slices.Equal(got, want) {
@@ -24,9 +23,10 @@ func TestLackingIn(t *testing.T) {
 
 // A verb that is missing in writeVersions would reach the log of a member that can't decode it, and stop that member.
 func TestNewVerbsHaveAVersion(t *testing.T) {
-	exempt := []op.Verb{} // verbs that a client can't send over a WebSocket
+	const lastReleased = op.VerbReceive // the last verb of OldestRelease
+	exempt := []op.Verb{}               // verbs that a client can't send over a WebSocket
 	for _, v := range op.Verbs() {
-		if v > lastUnnamed && (!v.Reads() || v.InTxn()) && !slices.Contains(exempt, v) && writeVersions[v] <= OldestVersion {
+		if v > lastReleased && (!v.Reads() || v.InTxn()) && !slices.Contains(exempt, v) && writeVersions[v] <= OldestVersion {
 			t.Errorf("add %s to writeVersions, or to the exempt verbs of this test", v)
 		}
 	}

@@ -1,7 +1,6 @@
 package treefile
 
 import (
-	"cmp"
 	"encoding/base64"
 	"fmt"
 	"slices"
@@ -11,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/coord-kv/coord/internal/base/datafile"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/protocol/acltext"
 	"github.com/coord-kv/coord/op"
@@ -23,6 +23,8 @@ const MaxBytes = 256 << 20
 type File struct {
 	entries []*entry
 	bytes   int
+	partial bool     // the export says that it lacks keys
+	lost    []string // warnings of what the file has, and nodes can't have
 }
 
 // entry is what a file says about one node. A nil or false field is absent.
@@ -41,19 +43,25 @@ type entry struct {
 	unknownSequence bool
 }
 
-// Parse reads a file. Its name, which may be empty, helps to tell the format. The error is a *userfile.Error with the
-// line, or userfile.ErrEmpty.
+// Parse reads a file, which may also be an export of Consul or etcd. Its name, which may be empty, helps to tell the format.
+// The error is a *userfile.Error with the line, a [*KeysError], or datafile.ErrEmpty.
 func Parse(name string, raw []byte) (*File, error) {
 	text, err := userfile.Text(raw)
 	if err != nil {
 		return nil, err
 	}
+	if x, ok := readForeign([]byte(text)); ok {
+		return x.file(len(text))
+	}
 	if !strings.HasSuffix(text, "\n") { // otherwise a block at the end would lose its last line break
 		text += "\n"
 	}
-	root, err := userfile.Document(name, []byte(text))
+	root, err := datafile.Document(name, []byte(text))
 	if err != nil {
 		return nil, err
+	}
+	if root.Kind == yaml.SequenceNode {
+		return nil, errorAt(root.Line, "a list must be the JSON of consul kv export, whose entries have key, flags and value")
 	}
 	p, f := &parser{budget: min(MaxBytes, aliasBytes+4*len(text))}, &File{bytes: len(text)}
 	err = p.mapping(root, "the file must be a mapping of paths to nodes", func(key, value *yaml.Node) error {
@@ -109,8 +117,8 @@ func (p *parser) mapping(n *yaml.Node, must string, f func(key, value *yaml.Node
 			return errorAt(key.Line, "duplicate key %.200q; it is also in line %d", key.Value, lines[key.Value])
 		}
 		lines[key.Value] = key.Line
-		if text := lostValue(key, n.Content[i+1]); text != "" {
-			return errorAt(key.Line, "%.64q is a comment, so %.200q has no value; put it in quotes, or write null before it", text, key.Value)
+		if err := datafile.CheckLostValue(key, n.Content[i+1]); err != nil {
+			return err
 		}
 		value, err := p.resolve(n.Content[i+1])
 		if err == nil {
@@ -121,15 +129,6 @@ func (p *parser) mapping(n *yaml.Node, must string, f func(key, value *yaml.Node
 		}
 	}
 	return nil
-}
-
-// lostValue returns a comment that stands in the place of a value and looks like one, as in color: #ff0000.
-func lostValue(key, value *yaml.Node) string {
-	comment := cmp.Or(key.LineComment, value.LineComment)
-	if value.Kind != yaml.ScalarNode || value.ShortTag() != "!!null" || value.Value != "" || len(comment) < 2 || strings.ContainsAny(comment[1:2], " \t") {
-		return ""
-	}
-	return comment
 }
 
 func (p *parser) entry(key, value *yaml.Node) (*entry, error) {

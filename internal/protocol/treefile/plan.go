@@ -36,6 +36,9 @@ const (
 // Plan compares the file with the subtree at root, which needn't exist.
 // limits are those of the cluster. The error is that of src, or a *userfile.Error with the line that can't be applied.
 func (f *File) Plan(root string, src Source, limits op.Limits, mode Mode) (*Plan, error) {
+	if f.partial && mode == Prune {
+		return nil, errorAt(0, "pruning would delete what this export lacks; run etcdctl get without --limit and --keys-only")
+	}
 	want, err := f.byPath(root, limits)
 	if err != nil {
 		return nil, err
@@ -51,7 +54,7 @@ func (f *File) Plan(root string, src Source, limits op.Limits, mode Mode) (*Plan
 		}
 		have[n.Path] = n
 	}
-	p := &Plan{root: root, limits: limits, mode: mode}
+	p := &Plan{root: root, limits: limits, mode: mode, Warnings: slices.Clone(f.lost)}
 	p.deleteOthers(have, want, mode == Prune)
 	children := map[string]int32{}
 	for path := range want {
@@ -98,9 +101,9 @@ func (f *File) byPath(root string, limits op.Limits) (map[string]*entry, error) 
 		path := absolute(root, e.name)
 		switch {
 		case op.CheckPath(path) != nil:
-			return nil, errorAt(e.line, "below %s, the path is too long or too deep", root)
+			return nil, errorAt(e.line, "below %s, the path is too long or too deep: %.200q", root, e.name)
 		case int64(len(e.data)) > limits.DataBytes:
-			return nil, errorAt(e.line, "the data has %d bytes; the limit data_bytes is %d", len(e.data), limits.DataBytes)
+			return nil, errorAt(e.line, "the data of %.200q has %d bytes; the limit data_bytes is %d", e.name, len(e.data), limits.DataBytes)
 		case int64(len(e.acl)) > limits.ACLEntries:
 			return nil, errorAt(e.line, "the ACL has %d entries; the limit acl_entries is %d", len(e.acl), limits.ACLEntries)
 		}

@@ -20,7 +20,7 @@
 // commit.
 //
 // Limitations: clients can change the nodes without a commit. Readers and watches see such a change at once, and the
-// next version includes it, but it has no version and no author of its own, and doesn't make a commit fail. New keys
+// next version includes it, but it has no version and no author of its own: see Change.Exact. New keys
 // and versions get the ACL of the application's node. To read its digest entries, a client that commits needs the
 // permission to administer the node. It must also be able to read all values.
 package appconfig
@@ -79,7 +79,17 @@ type Config struct {
 	Version
 	Values map[string]string
 	Zxid   op.Zxid // of the state that was read
-	Node   op.Stat // the application's node, whose ETag can be used in Change.If; zero for an older version or if there is no node
+	Node   op.Stat // the application's node; zero for an older version or if there is no node
+
+	changed op.Zxid // of the last commit, or of a later write to the nodes
+}
+
+// Tag returns the stat whose ETag stands for these values, and can be used in Change.If. It is that of the application's node,
+// except after a change without a commit.
+func (c *Config) Tag() *op.Stat {
+	s := c.Node
+	s.Mzxid = max(s.Mzxid, c.changed)
+	return &s
 }
 
 // record is the encoded form of a Version. The time is that of the node.
@@ -178,6 +188,7 @@ func currentOf(nodes []op.Node, at op.Zxid) *current {
 	}
 	c.Node = nodes[0].Stat
 	c.Version = versionOf(nodes[0].Data, &c.Node)
+	c.changed = c.Node.Pzxid
 	for _, n := range nodes[1:] {
 		c.add(&n)
 	}
@@ -186,6 +197,9 @@ func currentOf(nodes []op.Node, at op.Zxid) *current {
 
 func (c *current) add(n *op.Node) {
 	name := op.Base(n.Path)
+	if name[0] != '.' {
+		c.changed = max(c.changed, n.Stat.Mzxid, n.Stat.Pzxid)
+	}
 	switch {
 	case name == historyName:
 		c.has = true

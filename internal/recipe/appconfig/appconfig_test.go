@@ -156,7 +156,7 @@ func show(c appconfig.Committed, err error) string {
 	if err != nil {
 		return fmt.Sprintln(err)
 	}
-	return fmt.Sprintf("etag %s: %s", c.Node.ETag(), showVersion(c.Version))
+	return fmt.Sprintf("etag %s: %s", c.Tag.ETag(), showVersion(c.Version))
 }
 
 func showVersion(v appconfig.Version) string {

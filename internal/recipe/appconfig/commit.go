@@ -22,6 +22,7 @@ type Change struct {
 	Author  string             // for people, up to 512 bytes
 	Comment string             // for people, up to 512 bytes
 	If      *op.Cond           // condition on the application's node; may be nil
+	Exact   bool               // If also fails after a change without a commit; see Config.Tag
 	Keys    []string           // of a rollback: restore only these keys; nil for all
 	Fences  []op.Op            // checks that must hold
 
@@ -31,7 +32,7 @@ type Change struct {
 // Committed is the result of a commit.
 type Committed struct {
 	Version
-	Node op.Stat // the application's node; its ETag can be used in the next Change.If
+	Tag  op.Stat // see Config.Tag
 	Zxid op.Zxid
 }
 
@@ -39,21 +40,35 @@ type Committed struct {
 // effect creates no version; then Commit returns the current one. If Change.If doesn't hold, the error is a *Conflict.
 // Other errors are bad_request, bad_path, too_large, denied and quota_exceeded.
 func (s *Settings) Commit(ctx context.Context, app string, x Change) (Committed, error) {
-	if err := CheckApp(app); err != nil {
+	return s.commit(ctx, app, x, func(*current, *Change) error { return nil })
+}
+
+// commit is Commit. In each attempt, complete finishes the change for the current configuration.
+func (s *Settings) commit(ctx context.Context, app string, x Change, complete func(*current, *Change) error) (Committed, error) {
+	if err := cmp.Or(CheckApp(app), x.check()); err != nil {
 		return Committed{}, err
 	}
-	if err := x.check(); err != nil {
-		return Committed{}, err
-	}
-	res, err := attempt.Do(ctx, s.conn, func() ([]op.Op, error) {
-		ops, err := s.plan(ctx, op.Join(Dir, app), x)
+	dir := op.Join(Dir, app)
+	var c *current
+	res, err := attempt.Do(ctx, s.conn, func() (_ []op.Op, err error) {
+		if c, err = s.read(ctx, dir, op.ReadOptions{Level: op.Linearizable}); err != nil {
+			return nil, err
+		}
+		if err := complete(c, &x); err != nil {
+			return nil, err
+		}
+		ops, err := s.plan(ctx, dir, c, x)
 		return slices.Concat(x.Fences, ops), err
 	})
 	if err != nil {
 		return Committed{}, err
 	}
 	done := res.Results[len(res.Results)-1]
-	return Committed{versionOf(done.Data, done.Stat), *done.Stat, res.Zxid}, nil
+	tag := *done.Stat
+	if c.changed <= res.Zxid { // otherwise this is a repetition, which has read a later state
+		tag.Mzxid = max(tag.Mzxid, c.changed)
+	}
+	return Committed{versionOf(done.Data, done.Stat), tag, res.Zxid}, nil
 }
 
 func (x *Change) check() error {
@@ -73,13 +88,34 @@ func (x *Change) check() error {
 	return nil
 }
 
-// Rollback restores the values of an earlier version as a new version. It ignores Values and Replace of the change. The
-// error is no_node if the version is no longer stored. See also Commit.
+// Previous stands for the version before the current one.
+const Previous = -1
+
+// Rollback restores the values of an earlier version, which may be Previous, as a new version. It ignores Values and Replace of
+// the change. The error is no_node if the version is no longer stored. See also Commit.
 func (s *Settings) Rollback(ctx context.Context, app string, number int64, x Change) (Committed, error) {
-	old, err := s.At(ctx, app, number, op.ReadOptions{Level: op.Linearizable})
-	if err != nil {
-		return Committed{}, err
-	}
+	return s.commit(ctx, app, x, func(c *current, x *Change) error {
+		n := number
+		if n == Previous {
+			n = c.Number - 1
+		}
+		if number == Previous && n < 1 {
+			return attempt.Refuse(&op.Error{Code: op.NoNode, Outcome: op.Decided, Detail: app + " has no version before the current one"})
+		}
+		old, err := s.At(ctx, app, n, op.ReadOptions{Level: op.Eventual, MinZxid: c.Zxid})
+		if errors.Is(err, &op.Error{Code: op.NoNode}) { // the first attempt of this request may have deleted it
+			return attempt.Refuse(err)
+		}
+		if err != nil {
+			return err
+		}
+		x.restore(old)
+		return x.check()
+	})
+}
+
+// restore sets the values of the change to those of an earlier version.
+func (x *Change) restore(old Config) {
 	x.Values, x.Replace = make(map[string]*string, len(old.Values)), x.Keys == nil
 	for key, value := range old.Values {
 		if x.Replace || slices.Contains(x.Keys, key) {
@@ -92,18 +128,12 @@ func (s *Settings) Rollback(ctx context.Context, app string, number int64, x Cha
 		}
 	}
 	if x.Replace {
-		x.rolledBack = number
+		x.rolledBack = old.Number
 	}
-	return s.Commit(ctx, app, x)
 }
 
-// plan reads the current configuration and returns the operations that change it. The last one reads the application's
-// node after the change.
-func (s *Settings) plan(ctx context.Context, dir string, x Change) ([]op.Op, error) {
-	c, err := s.read(ctx, dir, op.ReadOptions{Level: op.Linearizable})
-	if err != nil {
-		return nil, err
-	}
+// plan returns the operations that change the current configuration. The last one reads the application's node after the change.
+func (s *Settings) plan(ctx context.Context, dir string, c *current, x Change) (_ []op.Op, err error) {
 	if c.hidden != "" { // a rollback to a version without that value would delete it
 		return nil, attempt.Refuse(&op.Error{
 			Code: op.Denied, Outcome: op.Refused, Path: op.Join(dir, c.hidden),
@@ -111,7 +141,7 @@ func (s *Settings) plan(ctx context.Context, dir string, x Change) ([]op.Op, err
 		})
 	}
 	p := &plan{dir: dir, now: c, values: maps.Clone(c.Values)}
-	if err := c.meets(dir, x.If); err != nil {
+	if err := c.meets(dir, x.If, x.Exact); err != nil {
 		return nil, attempt.Refuse(err)
 	}
 	if no := cmp.Or(p.change(x), p.fits()); no != nil {
@@ -132,26 +162,33 @@ func (s *Settings) plan(ctx context.Context, dir string, x Change) ([]op.Op, err
 
 // meets checks the caller's condition. The transaction has its own condition that the configuration hasn't changed in
 // the meantime.
-func (c *current) meets(dir string, cond *op.Cond) error {
+func (c *current) meets(dir string, cond *op.Cond, exact bool) error {
 	if cond == nil {
 		return nil
 	}
 	exists := c.Node.Czxid != 0
+	now := &c.Node
+	if exact {
+		now = c.Tag()
+	}
 	e := &op.Error{Outcome: op.Decided, Path: dir, Zxid: c.Zxid}
 	switch {
 	case cond.Absent && exists:
-		e.Code, e.Stat = op.NodeExists, &c.Node
+		e.Code, e.Stat = op.NodeExists, now
 	case cond.Absent:
 		return nil
 	case !exists:
 		e.Code = op.NoNode
-	case cond.Version != op.AnyVersion && cond.Version != c.Node.Version, cond.Mzxid != 0 && c.Node.Mzxid > cond.Mzxid:
-		e.Code, e.Stat = op.BadVersion, &c.Node
+	case cond.Version != op.AnyVersion && cond.Version != now.Version, cond.Mzxid != 0 && now.Mzxid > cond.Mzxid:
+		e.Code, e.Stat = op.BadVersion, now
 	default:
 		return nil
 	}
 	if e.Stat != nil {
 		e.Detail = fmt.Sprintf("%s is at version %d", op.Base(dir), c.Number)
+	}
+	if now.Mzxid > c.Node.Mzxid {
+		e.Detail += ", and its nodes were changed directly since then"
 	}
 	return &Conflict{e, c.Number}
 }

@@ -81,6 +81,11 @@ func InTurn(ctx context.Context, c recipe.Conn, thing string, plan func() ([]op.
 		if refused && isNever(err) {
 			return nil, no.Err
 		}
+		if Repeats(c) && isNever(err) { // a retry must not act on a later state
+			return nil, &op.Error{
+				Code: op.PreconditionFailed, Outcome: op.Decided, Detail: "the first request with this key has changed nothing; use a new key",
+			}
+		}
 		if err == nil || !moved(err) {
 			return res, err
 		}

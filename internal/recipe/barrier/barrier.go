@@ -59,9 +59,20 @@ func (b *Barrier) Closed(ctx context.Context, o op.ReadOptions) (bool, op.Zxid, 
 	return res.Stat != nil, res.Zxid, nil
 }
 
-// Wait waits until the barrier is lifted. It returns at once if the barrier isn't closed.
+// Wait waits until the barrier is lifted, even if it is closed again at once. It returns at once if the barrier isn't closed.
 func (b *Barrier) Wait(ctx context.Context) error {
-	_, err := follow.Until(ctx, b.conn, b.Filter(), b.Closed, func(closed bool) bool { return !closed })
+	var closed op.Zxid // the closing that the first read has found
+	lifted := func(ctx context.Context, o op.ReadOptions) (bool, op.Zxid, error) {
+		res, err := b.conn.Read(ctx, &op.Exists{Path: b.path}, o)
+		if err != nil {
+			return false, 0, err
+		}
+		if res.Stat != nil && closed == 0 {
+			closed = res.Stat.Czxid
+		}
+		return res.Stat == nil || res.Stat.Czxid != closed, res.Zxid, nil
+	}
+	_, err := follow.Until(ctx, b.conn, b.Filter(), lifted, func(lifted bool) bool { return lifted })
 	return err
 }
 

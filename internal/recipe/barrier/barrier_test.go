@@ -80,7 +80,7 @@ func TestLatch(t *testing.T) {
 		for range 2 {
 			l := latch()
 			w.Go(func() {
-				if err := l.Wait(ctx); err != nil || len(counted) < 3 {
+				if _, err := l.Wait(ctx); err != nil || len(counted) < 3 {
 					problem = fmt.Errorf("open after %v: %v", counted, err)
 				}
 				through++

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"sync/atomic"
 
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/follow"
-	"github.com/coord-kv/coord/internal/recipe/group"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -24,6 +24,9 @@ import (
 // the first release have no node in present. If present is deleted while some of them are left, the others check every
 // change.
 //
+// Neither event shows that somebody has deleted a single member, and a watch can't have two paths. So a member that waits for few others
+// checks every change too.
+//
 // The data of ready and of the nodes in members is n. A member with another n than those that wait is refused. If two such
 // members enter at the same moment, neither counts for the other, and the start of one's round refuses the other. Releases up
 // to 0.2 store no n, and their members match any.
@@ -32,13 +35,27 @@ import (
 // its place. Later, the others don't wait for it. More than n members can enter before the round begins. A member that
 // arrives during a round waits for the next one.
 //
-// Only one goroutine at a time may use a Double.
+// Only one goroutine at a time may use a Double, except for Lost.
 type Double struct {
 	conn  recipe.Conn
 	dir   string
 	n     int
-	round op.Zxid // the round in which this member takes part; 0 if unknown
+	place atomic.Pointer[place] // the latest one; may be nil
 }
+
+// place is the part of a member in one round. The nodes of a session have the same paths in all rounds, so only their zxid tells
+// them apart.
+type place struct {
+	token op.Zxid // the zxid that has created the nodes
+	round op.Zxid // 0 if it hasn't begun
+	left  bool    // the member has begun to delete its nodes
+}
+
+// The numbers of members up to which those that wait check every change. The cost grows with the square.
+const (
+	fewEntering = 32
+	fewLeaving  = 4
+)
 
 // NewDouble returns the double barrier with this name for n members, at least 1. Each member needs its own session, and
 // all members of a round must pass the same n. The error is bad_path or bad_request.
@@ -63,6 +80,7 @@ type Round struct {
 	Members int
 	ID      op.Zxid // unique id of the current round; 0 if none has begun
 	n       string  // the data of ready
+	changed op.Zxid // when a member has last entered or left
 	present bool    // the end of the round is visible as the deletion of a node
 }
 
@@ -78,7 +96,7 @@ func (d *Double) Read(ctx context.Context, o op.ReadOptions) (r Round, at op.Zxi
 	for _, n := range res.Nodes {
 		switch n.Path {
 		case d.members():
-			r.Members = int(n.Stat.NumChildren)
+			r.Members, r.changed = int(n.Stat.NumChildren), n.Stat.Pzxid
 		case d.ready():
 			r.ID, r.n = n.Stat.Czxid, string(n.Data)
 		case d.present():
@@ -88,51 +106,67 @@ func (d *Double) Read(ctx context.Context, o op.ReadOptions) (r Round, at op.Zxi
 	return r, res.Zxid, nil
 }
 
-// Round returns the id of the round in which this member takes part, or 0.
-func (d *Double) Round() op.Zxid { return d.round }
+// Round returns the id of the round in which this member takes part. Call it after Enter has returned nil.
+func (d *Double) Round() op.Zxid { return d.place.Load().round }
 
 // Filter matches all changes of the barrier, whose members are two levels below its directory.
 func (d *Double) Filter() watch.Filter { return watch.Filter{Path: d.dir, Scope: watch.Subtree} }
 
 // Enter waits until n members have entered. If ctx ends first, the member leaves again, at the latest when its session
-// ends. If the session has already entered, or the other members have another n, the error is node_exists.
-func (d *Double) Enter(ctx context.Context) error {
-	err := d.come(ctx)
-	if e, ok := errors.AsType[*op.Error](err); err != nil && (!ok || e.Outcome != op.Unknown) {
+// ends. If the session has already entered, or the other members have another n, the error is node_exists. If another client
+// removes the member, it is not_holder.
+func (d *Double) Enter(ctx context.Context) error { return d.EnterOrResume(ctx, nil) }
+
+// Adopter takes over a node that an earlier request of the session has created. begun says that its round has begun.
+type Adopter func(path string, begun bool) error
+
+// EnterOrResume is like Enter, but if the session has already entered, it continues in that place.
+func (d *Double) EnterOrResume(ctx context.Context, adopt Adopter) error {
+	p, members, err := d.come(ctx, adopt)
+	if p == nil {
 		return err
 	}
-	if err == nil {
-		err = d.begin(ctx)
+	if err == nil && p.round == 0 && members >= d.n {
+		err = d.start(context.WithoutCancel(ctx)) // the others rely on it
+	}
+	if err == nil && p.round == 0 {
+		err = d.begin(ctx, p)
 	}
 	if err != nil {
-		recipe.CleanupFailed(d.conn, d.leave(d.conn.Context()))
+		recipe.CleanupFailed(d.conn, d.leave(d.conn.Context(), p))
+		return err
 	}
-	return err
+	d.place.Store(p)
+	return nil
 }
 
-// come creates the member's node in a round that hasn't begun.
-func (d *Double) come(ctx context.Context) error {
-	res, err := d.conn.Read(ctx, &op.Exists{Path: d.me()}, op.ReadOptions{Level: op.Linearizable})
-	if err != nil {
-		return err
-	}
-	if res.Stat != nil { // it would wait for itself
-		return &op.Error{
-			Code: op.NodeExists, Outcome: op.Decided, Path: d.me(), Detail: "this session has already entered; each member needs its own session",
-		}
-	}
-	size := []byte(strconv.Itoa(d.n))
+// come creates the member's nodes in a round that hasn't begun, or resumes its place. It also returns the number of members. With an
+// error, it returns a place that must be left, or nil.
+func (d *Double) come(ctx context.Context, adopt Adopter) (*place, int, error) {
 	enter := &op.Txn{
 		If: []op.Op{&op.Check{Path: d.ready(), If: op.Cond{Absent: true}}},
 		Then: []op.Op{
-			&op.Create{Path: d.me(), Data: size, Kind: op.Ephemeral, Parents: true},
-			&op.Create{Path: d.present(), Kind: op.Container, Replace: true}, &op.Create{Path: d.here(), Kind: op.Ephemeral},
+			&op.Create{Path: d.me(), Data: d.size(), Kind: op.Ephemeral, Parents: true},
+			&op.Create{Path: d.present(), Kind: op.Container, Replace: true},
+			&op.Create{Path: d.here(), Kind: op.Ephemeral, Replace: true}, // it stays if another client deletes only the first node
 			&op.Exists{Path: d.members()},
 		},
 		Else: []op.Op{&op.Exists{Path: d.ready()}},
 	}
 	for {
+		me, err := d.conn.Read(ctx, &op.Get{Path: d.me()}, op.ReadOptions{Level: op.Linearizable})
+		if recipe.Unless(err, op.NoNode) != nil {
+			return nil, 0, err
+		}
+		entered := err == nil
 		r, _, err := d.Read(ctx, op.ReadOptions{Level: op.Linearizable})
+		if err == nil && entered {
+			p, err := d.resume(me, r, adopt)
+			if is(err, op.NoNode) || is(err, op.NotHolder) { // the first request has been withdrawn in the meantime
+				continue
+			}
+			return p, r.Members, err
+		}
 		if err == nil && r.ID != 0 { // the previous round isn't over
 			err = d.over(ctx, r.ID)
 		}
@@ -140,34 +174,80 @@ func (d *Double) come(ctx context.Context) error {
 			err = d.agreesWithFirst(ctx)
 		}
 		if err != nil {
-			return err
+			return nil, 0, err
 		}
 		res, err := d.conn.Do(context.WithoutCancel(ctx), enter)
-		switch {
+		switch e, _ := errors.AsType[*op.Error](err); {
+		case is(err, op.NodeExists): // another call of this session was faster
+		case e != nil && e.Outcome == op.Unknown:
+			p, findErr := d.find(d.conn.Context())
+			recipe.CleanupFailed(d.conn, findErr)
+			return p, 0, err
 		case err != nil:
-			return err
-		case res.Else: // a round has begun in the meantime
-			continue
-		case int(res.Results[3].Stat.NumChildren) >= d.n:
-			var n int
-			ctx := context.WithoutCancel(ctx) // the member has entered, and the others rely on it to begin the round
-			if _, n, err = d.count(ctx); err == nil && n >= d.n {
-				_, err = d.conn.Do(ctx, &op.Create{Path: d.ready(), Data: size})
-			}
+			return nil, 0, err
+		case !res.Else: // otherwise a round has begun in the meantime
+			return &place{token: res.Results[0].Stat.Czxid}, int(res.Results[3].Stat.NumChildren), nil
 		}
-		return recipe.Unless(err, op.NodeExists)
 	}
 }
 
-// begin waits until the last member has created the node ready.
-func (d *Double) begin(ctx context.Context) error {
-	ready := watch.Filter{Path: d.ready(), Types: watch.TypesOf(op.Created)}
-	r, err := follow.Until(ctx, d.conn, ready, d.Read, func(r Round) bool { return r.ID != 0 })
+func (d *Double) size() []byte { return []byte(strconv.Itoa(d.n)) }
+
+// resume returns the place of the session's node me. r was read after it.
+func (d *Double) resume(me *op.Result, r Round, adopt Adopter) (*place, error) {
+	if adopt == nil || me.Stat.EphemeralOwner != d.conn.Session() {
+		return nil, &op.Error{
+			Code: op.NodeExists, Outcome: op.Decided, Path: d.me(), Detail: "this session has already entered; each member needs its own session",
+		}
+	}
+	err := d.agrees(string(me.Data))
 	if err == nil {
 		err = d.agrees(r.n)
 	}
 	if err == nil {
-		d.round = r.ID
+		err = adopt(d.me(), r.ID != 0)
+	}
+	if err != nil {
+		return nil, err
+	}
+	err = adopt(d.here(), r.ID != 0)
+	return &place{token: me.Stat.Czxid, round: r.ID}, recipe.Unless(recipe.Unless(err, op.NoNode), op.NotHolder)
+}
+
+// start creates the node ready if enough members agree on n. Without the member's own node, the round that it has counted may be over.
+func (d *Double) start(ctx context.Context) error {
+	_, n, err := d.count(ctx)
+	if err != nil || n < d.n {
+		return err
+	}
+	_, err = d.conn.Do(ctx, &op.Txn{If: []op.Op{&op.Check{Path: d.me(), If: op.Always}}, Then: []op.Op{&op.Create{Path: d.ready(), Data: d.size()}}})
+	return recipe.Unless(err, op.NodeExists)
+}
+
+// begin waits until the last member has created the node ready. A round can't end while it has a member, so one that is read
+// before the member's node is its own.
+func (d *Double) begin(ctx context.Context, p *place) error {
+	read := func(ctx context.Context, o op.ReadOptions) (Round, op.Zxid, error) {
+		r, at, err := d.Read(ctx, o)
+		if err != nil {
+			return r, 0, err
+		}
+		me, err := d.conn.Read(ctx, &op.Exists{Path: d.me()}, op.ReadOptions{Level: op.Eventual, MinZxid: at})
+		if err == nil && (me.Stat == nil || me.Stat.Czxid != p.token) {
+			err = d.removed()
+		}
+		return r, at, err
+	}
+	f := watch.Filter{Path: d.ready(), Types: watch.TypesOf(op.Created)}
+	if d.n <= fewEntering {
+		f = d.Filter()
+	}
+	r, err := follow.Until(ctx, d.conn, f, read, func(r Round) bool { return r.ID != 0 })
+	if err == nil {
+		err = d.agrees(r.n)
+	}
+	if err == nil {
+		p.round = r.ID
 	}
 	return err
 }
@@ -206,109 +286,4 @@ func (d *Double) count(ctx context.Context) (all, agreeing int, err error) {
 		}
 	}
 	return all, agreeing, nil
-}
-
-// over waits until a round has no more members, and ends it.
-func (d *Double) over(ctx context.Context, round op.Zxid) error {
-	for {
-		r, at, err := d.Read(ctx, op.ReadOptions{Level: op.Linearizable})
-		switch {
-		case err != nil || r.ID != round:
-			return err
-		case r.Members == 0:
-			return d.end(ctx)
-		case !r.present:
-			if n, _, err := d.count(ctx); n == 0 || err != nil {
-				return errors.Join(err, d.end(ctx))
-			}
-		}
-		f := watch.Filter{Path: d.dir, Scope: watch.Children, Types: watch.TypesOf(op.Deleted)}
-		if !r.present {
-			f = d.Filter()
-		}
-		changes := follow.New(d.conn, f, d.Read).Since(at)
-		_, _, err = changes.Next(ctx)
-		changes.Close()
-		if err != nil {
-			return err
-		}
-	}
-}
-
-// Leave waits until all members of the round have left or their sessions have ended. Call it after Enter has returned
-// nil. If another Double of the same session has called Enter, Leave finds the round itself. If the session hasn't
-// entered, the error is not_holder.
-func (d *Double) Leave(ctx context.Context) error {
-	if d.round == 0 {
-		r, at, err := d.Read(ctx, op.ReadOptions{Level: op.Linearizable})
-		if err == nil {
-			err = d.isIn(ctx, op.ReadOptions{Level: op.Eventual, MinZxid: at})
-		}
-		if err != nil {
-			return err
-		}
-		d.round = r.ID
-	}
-	if err := d.leave(ctx); err != nil {
-		return err
-	}
-	return d.over(ctx, d.round)
-}
-
-// isIn returns not_holder unless this session is a member.
-func (d *Double) isIn(ctx context.Context, o op.ReadOptions) error {
-	res, err := d.conn.Read(ctx, &op.Exists{Path: d.me()}, o)
-	if err != nil || res.Stat != nil {
-		return err
-	}
-	return &op.Error{Code: op.NotHolder, Outcome: op.Decided, Path: d.dir, Zxid: res.Zxid, Detail: "this session hasn't entered the barrier, or has left it"}
-}
-
-// leave deletes the member's nodes. The last member ends the round.
-func (d *Double) leave(ctx context.Context) error {
-	me := []op.Op{&op.Delete{Path: d.me(), If: op.Always}, &op.Exists{Path: d.members()}, &op.Exists{Path: d.ready()}}
-	res, err := d.conn.Do(ctx, &op.Txn{
-		If:   []op.Op{&op.Check{Path: d.here(), If: op.Always}},
-		Then: append(me[:3:3], &op.Delete{Path: d.here(), If: op.Always}),
-		Else: me,
-	})
-	if is(err, op.Denied) { // the next member to come ends the round, if this was its last one
-		return recipe.DeleteOwn(d.conn, d.me(), d.here())
-	}
-	if err == nil && res.Results[1].Stat.NumChildren == 0 && res.Results[2].Stat != nil {
-		err = d.end(ctx)
-	}
-	return recipe.Unless(err, op.NoNode)
-}
-
-// Quit leaves the barrier without waiting for the others.
-func (d *Double) Quit(ctx context.Context) error { return d.leave(ctx) }
-
-// Lost waits until this session is no longer a member, and returns the reason: not_holder or session_expired. If ctx
-// ends first, Lost returns its error.
-func (d *Double) Lost(ctx context.Context) error {
-	g := group.At(d.conn, d.members())
-	m, err := g.Member(ctx, d.conn.Session().String(), op.ReadOptions{Level: op.Linearizable})
-	if is(err, op.NoNode) {
-		return &op.Error{Code: op.NotHolder, Outcome: op.Decided, Path: d.members(), Detail: "another client has removed this participant"}
-	}
-	if err != nil {
-		return err
-	}
-	return g.Lost(ctx, m)
-}
-
-// end ends a round without members. It also deletes the directory of the members, because members of the first release
-// end a round only that way. If a user has created a node there, the directory stays.
-func (d *Double) end(ctx context.Context) error {
-	ready, members := &op.Delete{Path: d.ready(), If: op.Always}, &op.Delete{Path: d.members(), If: op.Always}
-	_, err := d.conn.Do(ctx, &op.Txn{
-		If: []op.Op{&op.Check{Path: d.members(), If: op.Always}}, Then: []op.Op{members, ready}, Else: []op.Op{ready},
-	})
-	if is(err, op.NotEmpty) {
-		if n, _, countErr := d.count(ctx); n == 0 && countErr == nil {
-			_, err = d.conn.Do(ctx, ready)
-		}
-	}
-	return recipe.Unless(recipe.Unless(err, op.NoNode), op.NotEmpty)
 }

@@ -25,6 +25,9 @@ const MaxCount = 100_000
 // the program. No client passes before the last count, and no waiting client is missed. Only the last count wakes the
 // waiting clients, whichever release or protocol has made it.
 //
+// Limitations: events have no data, so a client misses a latch that is set and deleted again before it has read the number. It can also
+// miss one whose counts are deleted in several steps.
+//
 // A latch can be used by several goroutines and clients, and needs no session.
 type Latch struct {
 	conn recipe.Conn
@@ -44,7 +47,8 @@ type Count struct {
 	Of      int64 // the number at the start; 0 if the latch doesn't exist
 	Counted int64
 	Zxid    op.Zxid
-	made    op.Zxid
+	made    op.Zxid // of the latch's node
+	written op.Zxid // of its data
 }
 
 // Open reports whether the latch is open.
@@ -97,7 +101,7 @@ func (l *Latch) count(res *op.Result) (Count, error) {
 	if err != nil || n < 1 || n > MaxCount {
 		return Count{}, op.Errorf(op.BadRequest, "%s isn't a latch: its data is %.32q", l.path, res.Data)
 	}
-	return Count{n, int64(res.Stat.NumChildren), res.Zxid, res.Stat.Czxid}, nil
+	return Count{n, int64(res.Stat.NumChildren), res.Zxid, res.Stat.Czxid, res.Stat.Mzxid}, nil
 }
 
 // CountDown adds a count with this id, which is one path segment, and returns the new state. It changes nothing if the
@@ -125,6 +129,9 @@ var errCounted = errors.New("it needs no count, or has this one")
 
 func (l *Latch) plan(ctx context.Context, id string) (Count, []op.Op, error) {
 	was, err := l.Get(ctx, op.ReadOptions{Level: op.Linearizable})
+	if is(err, op.NoNode) {
+		err = attempt.Refuse(err)
+	}
 	if err != nil {
 		return was, nil, err
 	}
@@ -143,66 +150,111 @@ func (l *Latch) plan(ctx context.Context, id string) (Count, []op.Op, error) {
 	if id == "" {
 		one.Path, one.Sequence = op.Join(l.path, anonymous), true
 	}
-	same := op.Cond{Version: op.AnyVersion, Mzxid: was.made} // the latch's data never changes
+	same := op.Cond{Version: op.AnyVersion, Mzxid: was.written}
 	return was, []op.Op{&op.Check{Path: l.path, If: same}, one, &op.Get{Path: l.path}}, nil
 }
 
 // anonymous is the start of the names of counts without an id.
 const anonymous = "count-"
 
-// Wait waits until the latch exists and is open.
-func (l *Latch) Wait(ctx context.Context) error {
+// Wait waits until the latch exists and is open, even if it is deleted at once. It returns the open latch.
+func (l *Latch) Wait(ctx context.Context) (Count, error) {
 	ctx, cancel := follow.During(ctx, l.conn)
 	defer cancel()
-	err := l.await(ctx)
+	c, err := l.await(ctx)
 	if lost := follow.Lost(l.conn); err != nil && lost != nil {
-		return lost
+		return Count{}, lost
 	}
-	return err
+	return c, err
 }
 
 // await asks the member to leave out the counts that don't open the latch, and reads the latch after any event. A replay of
 // stored events has all counts. await then skips half of the missing counts itself, so that it doesn't read after each one,
 // and asks again afterwards.
-func (l *Latch) await(ctx context.Context) error {
+func (l *Latch) await(ctx context.Context) (Count, error) {
 	o := op.ReadOptions{Level: op.Linearizable}
-	for counts := false; ; {
+	var was Count
+	var w wake
+	for {
 		c, at, err := l.follow(ctx, o)
 		if err != nil || c.Open() {
-			return err
+			return c, err
 		}
-		if counts {
-			at, _, err = l.counted(ctx, l.Filter(), at, max(1, c.Left()/2))
-			counts = false
+		if was.made != 0 && was.made != c.made {
+			if was.Counted, err = l.deletedCounts(ctx, w.before); err != nil || was.Open() {
+				return was, err
+			}
+		}
+		was = c
+		if w.onlyCounts {
+			w, err = l.counted(ctx, l.Filter(), at, max(1, c.Left()/2))
+			w.onlyCounts = false
 		} else {
-			at, counts, err = l.counted(ctx, watch.Filter{Path: l.path, Scope: watch.Children, Types: watch.LatchWait}, at, 1)
+			w, err = l.counted(ctx, watch.Filter{Path: l.path, Scope: watch.Children, Types: watch.LatchWait}, at, 1)
 		}
 		if err != nil {
-			return err
+			return Count{}, err
 		}
-		o = op.ReadOptions{Level: op.Eventual, MinZxid: at}
+		o = op.ReadOptions{Level: op.Eventual, MinZxid: w.at}
 	}
 }
 
-// counted waits until n counts that match f have arrived after a position, or anything else has happened. It returns the
-// new position, and whether there were only counts.
-func (l *Latch) counted(ctx context.Context, f watch.Filter, from op.Zxid, n int64) (op.Zxid, bool, error) {
+// deletedCounts returns how many counts the latch had at its first deletion after a position, or 0 if the events are gone. Adding up the
+// new counts would need the events of the whole wait.
+func (l *Latch) deletedCounts(ctx context.Context, from op.Zxid) (n int64, err error) {
+	var txn op.Zxid
+	err = scan(ctx, l.conn, watch.Filter{Path: l.path, Scope: watch.Children, Types: watch.TypesOf(op.Deleted)}, from, func(ev op.Event) bool {
+		if ev.Zxid != txn {
+			txn, n = ev.Zxid, 0
+		}
+		if ev.Path != l.path {
+			n++
+		}
+		return ev.Path == l.path
+	})
+	if err != nil {
+		return 0, recipe.IgnoreGap(err)
+	}
+	return n, nil
+}
+
+// scan passes the events after a position to last, until that returns true.
+func scan(ctx context.Context, c recipe.Conn, f watch.Filter, from op.Zxid, last func(op.Event) bool) error {
+	events, err := c.Watch(ctx, f, from)
+	if err != nil {
+		return err
+	}
+	defer events.Close()
+	for {
+		list, _, err := events.Next(ctx)
+		if err != nil || slices.ContainsFunc(list, last) {
+			return err
+		}
+	}
+}
+
+// wake describes the events that have ended a wait.
+type wake struct {
+	before, at op.Zxid // the positions before and after them
+	onlyCounts bool
+}
+
+// counted waits until n counts that match f have arrived after a position, or anything else has happened.
+func (l *Latch) counted(ctx context.Context, f watch.Filter, from op.Zxid, n int64) (wake, error) {
 	events, err := l.conn.Watch(ctx, f, from)
 	if err != nil {
-		return from, false, recipe.IgnoreGap(err)
+		return wake{before: from, at: from}, recipe.IgnoreGap(err)
 	}
 	defer events.Close()
 	for {
 		list, at, err := events.Next(ctx)
 		if err != nil {
-			return from, false, recipe.IgnoreGap(err)
+			return wake{before: from, at: from}, recipe.IgnoreGap(err)
 		}
-		if slices.ContainsFunc(list, func(ev op.Event) bool { return ev.Type != op.Created || ev.Path == l.path }) {
-			return at, false, nil
-		}
+		other := slices.ContainsFunc(list, func(ev op.Event) bool { return ev.Type != op.Created || ev.Path == l.path })
 		n -= int64(len(list))
-		if n <= 0 {
-			return at, true, nil
+		if other || n <= 0 {
+			return wake{list[0].Zxid - 1, at, !other}, nil
 		}
 	}
 }
@@ -232,7 +284,7 @@ func (l *Latch) Counted(ctx context.Context, after string, o op.ReadOptions) (id
 }
 
 // Delete deletes the latch, so that it can be set again. Waiting clients continue to wait. The error is no_node if the
-// latch doesn't exist.
+// latch doesn't exist, or too_large if it has more counts than one transaction may delete.
 func (l *Latch) Delete(ctx context.Context) error {
 	_, err := l.conn.Do(ctx, &op.Delete{Path: l.path, If: op.Always, Recursive: true})
 	return err

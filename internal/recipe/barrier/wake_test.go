@@ -28,7 +28,7 @@ func countAll(t *testing.T, w *recipetest.World, waiter recipe.Conn, counts int)
 		t.Fatal(err)
 	}
 	waiting := w.Go(func() {
-		if err := l.Wait(t.Context()); err != nil {
+		if _, err := l.Wait(t.Context()); err != nil {
 			t.Errorf("Wait: %v", err)
 		}
 	})

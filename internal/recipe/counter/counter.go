@@ -87,7 +87,7 @@ func (c *Counter) Add(ctx context.Context, delta int64, b Bounds) (Value, error)
 	b.Min, b.Max = max(b.Min, -Limit), min(b.Max, Limit)
 	delta = max(min(delta, 4*Limit), -4*Limit) // far outside of all bounds, but without an overflow
 	return c.change(ctx, func(n int64) (int64, error) {
-		if (delta > 0 && n+delta > b.Max) || (delta < 0 && n+delta < b.Min) {
+		if n+delta > b.Max || n+delta < b.Min {
 			return n, &op.Error{
 				Code: op.PreconditionFailed, Outcome: op.Refused, Path: c.path,
 				Detail: "the value is " + strconv.FormatInt(n, 10) + ", and adding " + strconv.FormatInt(delta, 10) +

@@ -92,7 +92,11 @@ func TestBounds(t *testing.T) {
 		{counter.Limit, -1 << 63, 1<<63 - 1, counter.Limit, true},
 		{1, -1 << 63, 1<<63 - 1, counter.Limit, false},
 		{-2 * counter.Limit, -1 << 63, 1<<63 - 1, -counter.Limit, true},
-		{0, 0, 5, -counter.Limit, true},
+		{0, 0, 5, -counter.Limit, false},
+		{1, 0, 5, -counter.Limit, false},
+		{counter.Limit + 150, 0, 150, 150, true},
+		{-1, 0, 100, 150, false},
+		{-50, 0, 100, 100, true},
 	} {
 		_, err := c.Add(ctx, step.delta, counter.Bounds{Min: step.lo, Max: step.hi})
 		v, getErr := c.Get(ctx, op.ReadOptions{})

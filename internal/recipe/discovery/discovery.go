@@ -55,7 +55,7 @@ func (r *Registry) Register(ctx context.Context, x Instance, replace bool) (Inst
 		return y.data(y.sinceIn(old)), err
 	})
 	if errors.Is(err, errNotMine) || errors.Is(err, &op.Error{Code: op.NoNode}) {
-		return r.join(ctx, x, replace)
+		return r.join(ctx, x, replace, g.Join) // a repetition of this request may create the node first
 	}
 	if err != nil {
 		return x, err
@@ -63,21 +63,41 @@ func (r *Registry) Register(ctx context.Context, x Instance, replace bool) (Inst
 	return instance(x.Service, m)
 }
 
+// RegisterAnew is like Register, but also replaces an instance of this session; see group.Group.JoinAnew.
+func (r *Registry) RegisterAnew(ctx context.Context, x Instance, replace bool) (Instance, error) {
+	x.Status = cmp.Or(x.Status, Passing)
+	if err := x.Check(); err != nil {
+		return x, err
+	}
+	return r.join(ctx, x, replace, r.group(x.Service).JoinAnew)
+}
+
+// joining is Join or JoinAnew of a service's group.
+type joining func(ctx context.Context, id string, data []byte, replace bool) (group.Member, error)
+
 // join creates the node of an instance. Until then, an operator can still change the override through the instance's
 // predecessor, so join reads the override again afterwards.
-func (r *Registry) join(ctx context.Context, x Instance, replace bool) (Instance, error) {
+func (r *Registry) join(ctx context.Context, x Instance, replace bool, enter joining) (Instance, error) {
 	before, err := r.overridden(ctx, x)
 	if err != nil {
 		return x, err
 	}
-	m, err := r.group(x.Service).Join(ctx, x.ID, before.data(0), replace)
+	m, err := enter(ctx, x.ID, before.data(0), replace)
 	if err != nil {
 		return x, err
 	}
-	if now, err := r.overridden(ctx, x); err == nil && now.health() != before.health() {
-		return r.SetStatus(ctx, x.Service, x.ID, x.Status, x.Reason, true)
+	made, err := instance(x.Service, m)
+	if err != nil {
+		return x, err
 	}
-	return instance(x.Service, m)
+	if now, err := r.overridden(ctx, x); err != nil || now.health() == before.health() {
+		return made, nil
+	}
+	now, err := r.Report(ctx, made, x.Status, x.Reason)
+	if err != nil {
+		recipe.CleanupFailed(r.conn, r.Quit(r.conn.Context(), made))
+	}
+	return now, err
 }
 
 var errNotMine = errors.New("the instance belongs to another session")
@@ -85,6 +105,17 @@ var errNotMine = errors.New("the instance belongs to another session")
 // SetStatus changes the status of an instance and the reason for it. If the instance doesn't belong to this session, the
 // status is an override, or with mine the error is not_holder. The error is no_node if the instance doesn't exist.
 func (r *Registry) SetStatus(ctx context.Context, service, id string, s Status, reason string, mine bool) (Instance, error) {
+	return r.setStatus(ctx, service, id, s, reason, func(now op.Stat) bool { return !mine || now.EphemeralOwner == r.conn.Session() })
+}
+
+// Report changes the status of exactly the instance that Register has returned. The error is no_node or not_holder if that no
+// longer exists.
+func (r *Registry) Report(ctx context.Context, x Instance, s Status, reason string) (Instance, error) {
+	return r.setStatus(ctx, x.Service, x.ID, s, reason, func(now op.Stat) bool { return now.Czxid == x.created })
+}
+
+// setStatus fails with not_holder unless the node of the instance is the one that the caller means.
+func (r *Registry) setStatus(ctx context.Context, service, id string, s Status, reason string, meant func(op.Stat) bool) (Instance, error) {
 	if err := cmp.Or(CheckName(service), checkHealth(s, reason)); err != nil {
 		return Instance{}, err
 	}
@@ -95,7 +126,7 @@ func (r *Registry) SetStatus(ctx context.Context, service, id string, s Status, 
 			return nil, err
 		}
 		owner := old.Stat.EphemeralOwner
-		if mine && owner != r.conn.Session() {
+		if !meant(old.Stat) {
 			return nil, &op.Error{Code: op.NotHolder, Outcome: op.Decided, Detail: id + " belongs to " + owner.String()}
 		}
 		x, err := instance(service, old)
@@ -103,11 +134,11 @@ func (r *Registry) SetStatus(ctx context.Context, service, id string, s Status, 
 			return nil, err
 		}
 		var more []op.Op
-		x.Status, x.Reason = s, reason
 		if owner == r.conn.Session() {
+			x.Status, x.Reason = s, reason
 			x, err = r.overridden(ctx, x)
 		} else {
-			x, more, err = r.override(ctx, x)
+			x, more, err = r.override(ctx, x, health{s, reason})
 		}
 		data = x.data(x.sinceIn(old))
 		unchanged := op.Cond{Version: old.Stat.Version, Mzxid: old.Stat.Mzxid}

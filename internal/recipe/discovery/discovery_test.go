@@ -209,7 +209,7 @@ func ids(list []discovery.Instance) string {
 func idsIn(v *fsm.View) string {
 	all := []string{}
 	for _, n := range v.Read(&op.Children{Path: "/services/web", WithData: true, WithStat: true}, nil).Nodes {
-		if strings.Contains(string(n.Data), `"status":"passing"`) {
+		if shown, _, _ := strings.Cut(string(n.Data), `"own":`); strings.Contains(shown, `"status":"passing"`) {
 			all = append(all, op.Base(n.Path)+"/"+n.Stat.EphemeralOwner.String())
 		}
 	}
@@ -229,6 +229,25 @@ func TestOverrideDuringReplacement(t *testing.T) {
 		w.Run()
 		if got, err := successor.Instance(ctx, "web", "a", op.ReadOptions{Level: op.Linearizable}); got.Status != discovery.Critical {
 			t.Fatalf("-seeds 1 -first-seed %d: %s", seed, show(got, err))
+		}
+	}
+}
+
+// TestOverlappingRegistrations: a request and its repetition get the same instance, in whatever order their steps run.
+func TestOverlappingRegistrations(t *testing.T) {
+	for seed := *first; seed < *first+*seeds; seed++ {
+		w := recipetest.New(seed)
+		r := discovery.New(w.Open())
+		var got [2]discovery.Instance
+		var errs [2]error
+		for i := range got {
+			w.Go(func() {
+				got[i], errs[i] = r.Register(t.Context(), discovery.Instance{Service: "web", ID: "a", Address: "10.0.0.1", Port: 80}, false)
+			})
+		}
+		w.Run()
+		if errs[0] != nil || errs[1] != nil || got[0].Czxid() != got[1].Czxid() {
+			t.Fatalf("-seeds 1 -first-seed %d: the tokens are %d and %d, and the errors %v", seed, got[0].Czxid(), got[1].Czxid(), errs)
 		}
 	}
 }

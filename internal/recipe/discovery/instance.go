@@ -58,7 +58,7 @@ type Instance struct {
 	Session    op.SessionID // that has registered the instance
 
 	created, revision op.Zxid // czxid and mzxid of its node
-	own               health  // what the instance has reported during an override, unless that is Passing
+	own               health  // what the instance has reported; zero without an override
 }
 
 // Created reports whether Register has created the instance, and not only changed it.
@@ -69,7 +69,7 @@ func (x *Instance) Czxid() op.Zxid { return x.created }
 
 // member returns the group member with the fields that identify this instance.
 func (x *Instance) member() group.Member {
-	return group.Member{ID: x.ID, Stat: op.Stat{Czxid: x.created, EphemeralOwner: x.Session}}
+	return group.Member{ID: x.ID, Stat: op.Stat{Czxid: x.created, Mzxid: x.revision, EphemeralOwner: x.Session}}
 }
 
 // Limits of an instance. Every client that resolves the service reads its node.

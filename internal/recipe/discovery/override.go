@@ -42,33 +42,45 @@ func (r *Registry) readOverride(ctx context.Context, service, id string) (*healt
 // overridden returns x as clients are to see it, if the instance itself has reported x's status.
 func (r *Registry) overridden(ctx context.Context, x Instance) (Instance, error) {
 	o, err := r.readOverride(ctx, x.Service, x.ID)
-	x.own = (health{})
-	if o == nil {
-		return x, err
-	}
-	if x.Status != Passing {
-		x.own = x.health()
-	}
-	if x.Status != Critical || o.Status == Critical {
-		x.Status, x.Reason = o.Status, o.Reason
-	}
-	return x, nil
+	return x.with(x.health(), o), err
 }
 
-// override returns x as clients are to see it, if an operator has set x's status, and the writes of the override.
-func (r *Registry) override(ctx context.Context, x Instance) (Instance, []op.Op, error) {
-	path := overridePath(x.Service, x.ID)
-	if x.Status != Passing {
-		data, err := json.Marshal(x.health())
-		return x, []op.Op{&op.Create{Path: path, Data: data, Parents: true, Replace: true}}, err
+// with returns x with the worse of its own status and the override, which may be nil. The instance reports only changes, so its
+// node keeps its own status for the end of the override.
+func (x Instance) with(own health, override *health) Instance {
+	shown := own
+	x.own = health{}
+	if override != nil {
+		x.own = own
+		if own.Status != Critical || override.Status == Critical {
+			shown = *override
+		}
 	}
-	if o, err := r.readOverride(ctx, x.Service, x.ID); o == nil {
+	x.Status, x.Reason = shown.Status, shown.Reason
+	return x
+}
+
+// override returns x as clients are to see it after an operator has set a status, and the writes of the override.
+func (r *Registry) override(ctx context.Context, x Instance, set health) (Instance, []op.Op, error) {
+	old, err := r.readOverride(ctx, x.Service, x.ID)
+	if err != nil {
 		return x, nil, err
 	}
-	if x.own != (health{}) { // the instance reports only changes, so it wouldn't repeat this status
-		x.Status = x.own.Status
-		x.Reason = x.own.Reason
-		x.own = health{}
+	own := x.own
+	switch {
+	case own.Status != "":
+	case old != nil: // older clients leave out their own status if it is passing
+		own.Status = Passing
+	default:
+		own = x.health()
 	}
-	return x, []op.Op{&op.Delete{Path: path, If: op.Always}}, nil
+	path := overridePath(x.Service, x.ID)
+	switch {
+	case set.Status != Passing:
+		data, err := json.Marshal(set)
+		return x.with(own, &set), []op.Op{&op.Create{Path: path, Data: data, Parents: true, Replace: true}}, err
+	case old != nil:
+		return x.with(own, nil), []op.Op{&op.Delete{Path: path, If: op.Always}}, nil
+	}
+	return x.with(own, nil), nil, nil
 }

@@ -50,7 +50,17 @@ func At(c recipe.Conn, dir string) *Group { return &Group{conn: c, dir: dir} }
 // Join adds a member with this id and data. If this session already has the member, Join changes its data. If another
 // session has it, replace replaces it in one transaction; otherwise the error is node_exists. Two clients with the same
 // id and replace would replace each other endlessly.
-func (g *Group) Join(ctx context.Context, id string, data []byte, replace bool) (m Member, err error) {
+func (g *Group) Join(ctx context.Context, id string, data []byte, replace bool) (Member, error) {
+	return g.join(ctx, id, data, replace, false)
+}
+
+// JoinAnew is like Join, but also replaces a member of this session, so the result always has a Czxid of its own. It is for a
+// caller that hands out a handle, because an older handle must not affect the new member.
+func (g *Group) JoinAnew(ctx context.Context, id string, data []byte, replace bool) (Member, error) {
+	return g.join(ctx, id, data, replace, true)
+}
+
+func (g *Group) join(ctx context.Context, id string, data []byte, replace, anew bool) (m Member, err error) {
 	if err := recipe.CheckName(id); err != nil {
 		return Member{}, err
 	}
@@ -58,7 +68,7 @@ func (g *Group) Join(ctx context.Context, id string, data []byte, replace bool) 
 		if m, err = g.create(ctx, id, data); !is(err, op.NodeExists) {
 			return m, err
 		}
-		if m, err = g.update(ctx, id, data, replace); !moved(err) {
+		if m, err = g.update(ctx, id, data, replace, anew); !moved(err) {
 			return m, err
 		}
 	}
@@ -92,17 +102,18 @@ func (g *Group) create(ctx context.Context, id string, data []byte) (Member, err
 	return Member{}, err
 }
 
-// update changes an existing member.
-func (g *Group) update(ctx context.Context, id string, data []byte, replace bool) (Member, error) {
+// update changes or replaces an existing member.
+func (g *Group) update(ctx context.Context, id string, data []byte, replace, anew bool) (Member, error) {
 	m, err := g.Member(ctx, id, op.ReadOptions{Level: op.Linearizable})
 	if err != nil {
 		return m, err
 	}
 	path, unchanged := op.Join(g.dir, id), op.Cond{Version: m.Stat.Version, Mzxid: m.Stat.Mzxid}
-	if m.Stat.EphemeralOwner == g.conn.Session() {
+	own := m.Stat.EphemeralOwner == g.conn.Session()
+	if own && !anew {
 		return g.set(ctx, id, data, unchanged)
 	}
-	if !replace {
+	if !own && !replace {
 		return m, &op.Error{
 			Code: op.NodeExists, Outcome: op.Decided, Path: path, Stat: &m.Stat,
 			Detail: id + " belongs to " + m.Stat.EphemeralOwner.String() + "; use another id, or replace it",
@@ -161,13 +172,17 @@ func (g *Group) SetData(ctx context.Context, m Member, data []byte) error {
 	return err
 }
 
-// Quit removes m from the group. The error is not_holder if m is no longer in it.
+// Quit removes m from the group. The error is not_holder if m is no longer in it. A caller that may not read the member can
+// remove it if it hasn't changed since m.
 func (g *Group) Quit(ctx context.Context, m Member) (err error) {
 	for range races {
 		var now Member
 		now, err = g.Member(ctx, m.ID, op.ReadOptions{Level: op.Linearizable})
 		if is(err, op.NoNode) || (err == nil && now.Stat.Czxid != m.Stat.Czxid) {
 			return g.gone(m)
+		}
+		if is(err, op.Denied) && m.Stat.Mzxid != 0 && g.remove(ctx, m) == nil {
+			return nil
 		}
 		if err != nil {
 			return err

@@ -12,32 +12,49 @@ import (
 )
 
 // AcquireAll acquires several locks, or none. It acquires them in the order of their directories, so that clients that
-// do the same can't deadlock. The grants are in the order of the specs. The error names the lock that failed.
+// do the same can't deadlock. If one is broken while it waits for another, it begins again. The grants are in the order of the
+// specs. The error names the lock that failed.
 func AcquireAll(ctx context.Context, c recipe.Conn, specs ...Spec) ([]*Grant, error) {
-	return all(c, specs, func(l *Lock) (*Grant, error) { return l.Acquire(ctx) })
+	for {
+		grants, broken, err := all(c, specs, func(l *Lock) (*Grant, error) { return l.Acquire(ctx) })
+		if !broken || ctx.Err() != nil {
+			return grants, err
+		}
+	}
 }
 
 // TryAll acquires several locks if all of them are free.
 func TryAll(ctx context.Context, c recipe.Conn, specs ...Spec) ([]*Grant, error) {
-	return all(c, specs, func(l *Lock) (*Grant, error) { return l.Try(ctx) })
+	grants, _, err := all(c, specs, func(l *Lock) (*Grant, error) { return l.Try(ctx) })
+	return grants, err
 }
 
-func all(c recipe.Conn, specs []Spec, take func(*Lock) (*Grant, error)) ([]*Grant, error) {
+// all makes one attempt. broken says that it has failed because one of the locks was lost before the last one was granted.
+func all(c recipe.Conn, specs []Spec, take func(*Lock) (*Grant, error)) (_ []*Grant, broken bool, _ error) {
 	locks, order, err := sorted(c, specs)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	grants := make([]*Grant, len(specs))
-	for n, i := range order {
-		if grants[i], err = take(locks[i]); err == nil {
-			continue
+	undo := func(l *Lock, err error) error {
+		for _, i := range slices.Backward(order) {
+			if grants[i] != nil {
+				err = errors.Join(err, recipe.Unless(grants[i].Undo(c.Context()), op.NotHolder))
+			}
 		}
-		for _, j := range slices.Backward(order[:n]) {
-			err = errors.Join(err, grants[j].Release(c.Context()))
-		}
-		return nil, fmt.Errorf("couldn't acquire %s; the other locks were released: %w", locks[i].dir, err)
+		return fmt.Errorf("couldn't acquire %s; the other locks were released: %w", l.dir, err)
 	}
-	return grants, nil
+	for _, i := range order {
+		if grants[i], err = take(locks[i]); err != nil {
+			return nil, false, undo(locks[i], err)
+		}
+	}
+	for _, i := range order[:max(0, len(order)-1)] {
+		if err := grants[i].check(); err != nil {
+			return nil, errors.Is(err, &op.Error{Code: op.NotHolder}), undo(locks[i], err)
+		}
+	}
+	return grants, false, nil
 }
 
 // sorted returns the locks and the order in which to acquire them.

@@ -128,7 +128,7 @@ func TestManyCandidates(t *testing.T) {
 			return nil, err
 		}
 		return func(ctx context.Context) error {
-			t, err := InTerm(ctx, conn, "x")
+			t, err := InTerm(ctx, conn, "x", 0)
 			if err != nil {
 				return err
 			}

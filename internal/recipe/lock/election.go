@@ -9,9 +9,10 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/coord-kv/coord/internal/recipe"
-	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -20,8 +21,10 @@ import (
 type Candidacy struct {
 	Name string // name of the election: one path segment below /elections, or the path of a directory, which begins with a slash
 	CandidateOptions
+	Grace   time.Duration // time that the candidate gets to resign after a transfer; at least minGrace
 	Waiting func(ahead int)
-	Rand    io.Reader // default: crypto/rand.Reader
+	Retry   *time.Duration // only for the Go client; see election.RetryAfter
+	Rand    io.Reader      // default: crypto/rand.Reader
 }
 
 // CandidateOptions are what clients can choose for a candidate, like Options for a lock.
@@ -59,11 +62,15 @@ func NewElection(conn recipe.Conn, c Candidacy) (*Election, error) {
 	if e.rand == nil {
 		e.rand = crand.Reader
 	}
-	e.waitQueue = waitQueue{
-		conn: conn, dir: dir, data: encode(participantData{Owner: c.ID, Label: Label{Metadata: c.Value}, Priority: c.Priority}),
-		stays: needsDirectory(c.Scheme),
-	}
+	e.waitQueue = waitQueue{conn: conn, dir: dir, data: e.nodeData(0), stays: needsDirectory(c.Scheme)}
 	return e, nil
+}
+
+func (e *Election) nodeData(arrived op.Zxid) []byte {
+	return encode(participantData{
+		Owner: e.c.ID, Label: Label{Metadata: e.c.Value}, Priority: e.c.Priority, Arrived: arrived,
+		Grace: max(e.c.Grace, minGrace).Milliseconds(),
+	})
 }
 
 // Term is the time for which a candidate is the leader, until it resigns or loses the leadership.
@@ -73,9 +80,9 @@ type Term struct {
 	Path  string  // of the leader's node
 	ID    string
 
-	queue  waitQueue
-	czxid  op.Zxid // of the leader's node
-	record string
+	queue       waitQueue
+	record      string
+	transferred atomic.Bool
 }
 
 // leading is the data of an election's directory.
@@ -123,30 +130,37 @@ func (e *Election) campaign(ctx context.Context) (*Term, error) {
 	return nil, err
 }
 
-// enterQueue enters the wait queue. With leave, it leaves the old position in the same transaction.
+// enterQueue enters the wait queue. With leave, it leaves the old position in the same transaction, and keeps its time of arrival.
 func (e *Election) enterQueue(leave *queuePosition) (*queuePosition, error) {
 	id, err := newID(e.rand)
 	if err != nil {
 		return nil, err
 	}
-	id = ranked(id, e.c.Priority)
 	var before []op.Op
+	var arrived op.Zxid
 	if leave != nil {
-		before = e.leaving(leave)
+		before, arrived = e.leaving(leave), leave.arrival()
 	}
+	id = ranked(id, e.c.Priority, arrived)
 	scheme, prefix := cmp.Or(e.c.Scheme, curatorLatch), curatorName(id, "latch-")
 	if scheme != curatorLatch {
 		prefix, _ = Exclusive.prefix(scheme, id, 0)
 	}
-	p, err := e.enter(prefix, nil, before...)
+	queue := e.waitQueue
+	queue.data = e.nodeData(arrived)
+	p, err := queue.enter(prefix, nil, before...)
 	if err != nil {
 		return nil, err
 	}
 	if other := incompatibleNode(p, scheme); other != "" {
 		return nil, errors.Join(mixedError(e.dir, other), e.leave(p))
 	}
+	p.arrived = arrived
 	return p, nil
 }
+
+// arrival returns the zxid since which a candidate has waited.
+func (p *queuePosition) arrival() op.Zxid { return cmp.Or(p.arrived, p.token) }
 
 // win waits until the candidate is the first one, and starts the term. p changes when the candidate enters the wait
 // queue again.
@@ -191,6 +205,11 @@ func (e *Election) refuseReentrance(ctx context.Context, p *queuePosition) error
 	}
 	mine, err := e.mine(ctx, p.rank.First)
 	if err == nil && mine {
+		var resigning *op.Stat
+		resigning, _, err = e.resigning(ctx, p)
+		mine = resigning == nil // otherwise the candidate has lost its term, and may campaign again
+	}
+	if err == nil && mine {
 		mine, err = e.stillHolds(ctx, p.rank.First, func() (bool, error) {
 			leader, err := LeaderOf(ctx, e.conn, e.c.Name)
 			return leader.Token != 0 && leader.node == p.rank.First, err
@@ -205,17 +224,28 @@ func (e *Election) refuseReentrance(ctx context.Context, p *queuePosition) error
 	return err
 }
 
-// waitForPredecessor waits until the candidate before p has left.
+// waitForPredecessor waits until the candidate before p has left, or was asked to resign.
 func (e *Election) waitForPredecessor(ctx context.Context, p *queuePosition) error {
-	if e.c.Waiting != nil {
-		e.c.Waiting(int(p.rank.Position))
+	if ahead := int(p.rank.Position); e.c.Waiting != nil && ahead != p.reported {
+		p.reported = ahead
+		e.c.Waiting(ahead)
 	}
-	return e.await(ctx, p, watch.Filter{Path: op.Join(e.dir, p.rank.Predecessor), Types: watch.TypesOf(op.Deleted)})
+	if p.rank.Position == 1 {
+		if waited, err := e.awaitHandover(ctx, p); waited || err != nil {
+			return err
+		}
+	}
+	return e.await(ctx, p, watch.Filter{Path: op.Join(e.dir, p.rank.Predecessor), Types: watch.TypesOf(op.Deleted, op.Changed)})
 }
 
-// lead starts the term. If a candidate has a higher priority, it moves p to the end instead and returns nil.
+// lead starts the term. If another candidate should lead first, it moves p to the end instead and returns nil.
 func (e *Election) lead(ctx context.Context, p **queuePosition) (*Term, error) {
 	yield, err := e.outranked(ctx, *p)
+	if yield && err == nil {
+		var named bool
+		named, err = e.isNamed(ctx, *p)
+		yield = !named
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -244,12 +274,12 @@ func (e *Election) takeTerm(ctx context.Context, p *queuePosition) (*Term, error
 	}
 	e.tidy(res.Results[1].Path)
 	return &Term{
-		Name: e.c.Name, Token: res.Zxid, Path: p.path, ID: e.c.ID, queue: e.waitQueue, czxid: p.token, record: res.Results[1].Path,
+		Name: e.c.Name, Token: res.Zxid, Path: p.path, ID: e.c.ID, queue: e.waitQueue, record: res.Results[1].Path,
 	}, nil
 }
 
-// outranked reports whether a candidate behind p has a higher priority. Only the first candidate calls it, and then
-// moves to the end. This repeats until the one with the highest priority is the first.
+// outranked reports whether a candidate behind p has a higher priority, or has the same one and arrived earlier. Only the first
+// candidate calls it, and then moves to the end. This repeats until the best one is the first.
 func (e *Election) outranked(ctx context.Context, p *queuePosition) (bool, error) {
 	if p.rank.Len == 1 || namingScheme(p.name()) != curatorLatch {
 		return false, nil
@@ -260,7 +290,7 @@ func (e *Election) outranked(ctx context.Context, p *queuePosition) (bool, error
 	}
 	if len(res.Nodes) == 1 && strings.HasPrefix(op.Base(res.Nodes[0].Path), curatorPrefix+rankedMark) {
 		highest, _ := participantOf(res.Nodes[0].Data)
-		return highest.Priority > e.c.Priority, nil
+		return e.yieldsTo(p, highest.Priority, highest.Arrived), nil
 	}
 	i, err := inspect(ctx, e.conn, e.c.Name, e.dir) // not all names contain the priority
 	if err != nil {
@@ -272,17 +302,29 @@ func (e *Election) outranked(ctx context.Context, p *queuePosition) (bool, error
 		}
 		return false, nil
 	}
-	return slices.ContainsFunc(i.Waiters, func(c Participant) bool { return c.Priority > e.c.Priority }), nil
+	return slices.ContainsFunc(i.Waiters, func(c Participant) bool { return e.yieldsTo(p, c.Priority, c.arrived) }), nil
+}
+
+// yieldsTo reports whether a candidate behind p should lead first. If that one has never moved, it has arrived later.
+func (e *Election) yieldsTo(p *queuePosition, priority int, arrived op.Zxid) bool {
+	if priority != e.c.Priority {
+		return priority > e.c.Priority
+	}
+	return arrived != 0 && arrived < p.arrival()
 }
 
 // rankedMark begins the ids of candidates whose names sort by priority: the highest priority first, and all of them
 // after other ids. The first name therefore tells whether a candidate has a higher priority, however many there are.
 const rankedMark = "ffffffff"
 
-// ranked adds a priority to an id. The result is still a UUID (RFC 9562, version 8), with 62 random bits.
-func ranked(id string, priority int) string {
-	order := fmt.Sprintf("%07x", maxPriority-priority)
-	return rankedMark + order[:4] + "8" + order[4:] + id[16:]
+// ranked adds a priority to an id. Within a priority, the candidates that have moved come first, in the order of their arrival.
+// The result is still a UUID (RFC 9562, version 8): 60 bits of it are random, or are those of arrived.
+func ranked(id string, priority int, arrived op.Zxid) string {
+	order, rest := fmt.Sprintf("%07x", maxPriority-priority), "b"+id[17:]
+	if arrived != 0 {
+		rest = fmt.Sprintf("8%015x", uint64(arrived)&(1<<60-1))
+	}
+	return rankedMark + order[:4] + "8" + order[4:] + rest
 }
 
 // foreign returns the name of a candidate from another client library, which has no priorities, or "".
@@ -328,45 +370,58 @@ func waitEnded(cause error) string {
 }
 
 // Resign ends the term and withdraws the candidate. If the term was already lost, the error is not_holder or
-// session_expired.
+// session_expired. After ErrHandover, it lets the successor begin.
 func (t *Term) Resign(context.Context) error {
-	end := ending(t.queue.dir, t.Path, t.czxid, t.record, historyRecord{
-		Token: t.Token, Owner: t.ID, Session: t.queue.conn.Session(), Ended: Released,
-	})
-	_, err := t.queue.do(&op.Txn{Then: end})
+	ctx := t.queue.conn.Context()
+	end := historyRecord{Token: t.Token, Owner: t.ID, Session: t.queue.conn.Session(), Ended: Released}
+	err := t.queue.release(&op.Txn{Then: ending(deleteExact(t.Path, t.Token), t.record, end)}, t.Path)
+	if errors.Is(err, &op.Error{Code: op.BadVersion}) { // a transfer has changed the node
+		t.transferred.Store(true)
+		h, _ := t.queue.handoverOf(ctx, t.Token) // without it, only the history lacks a name
+		end.Ended, end.By = Broken, h.By
+		err = t.queue.release(&op.Txn{Then: ending(deleteParticipant(t.Path), t.record, end)}, t.Path)
+	}
 	if errors.Is(err, &op.Error{Code: op.NoNode}) {
-		err = t.queue.notHeld(t.queue.conn.Context(), t.Token, t.record)
+		err = t.queue.notHeld(ctx, t.Token, t.record)
 	}
 	return t.queue.lost(err)
 }
 
-// Lost waits until the term is over and returns the reason, like Grant.Lost.
+// Lost waits until the leader must stop and returns the reason, like Grant.Lost. If the error matches ErrHandover, the successor
+// waits for Resign.
 func (t *Term) Lost(ctx context.Context) error {
-	return t.queue.waitUntilDeleted(ctx, t.Path, t.czxid, t.Token, t.Token, t.record)
+	return t.queue.waitUntilLost(ctx, &queuePosition{path: t.Path, zxid: t.Token, leads: true}, t.Token, t.Token, t.record)
 }
 
-// InTerm returns the term in which the session leads an election, for a program that has stored only the session. The
-// error is not_holder.
-func InTerm(ctx context.Context, c recipe.Conn, name string) (*Term, error) {
+// Over is like Lost, but goes on waiting during a handover.
+func (t *Term) Over(ctx context.Context) error {
+	return t.queue.waitUntilLost(ctx, &queuePosition{path: t.Path, zxid: t.Token}, t.Token, 0, t.record)
+}
+
+// InTerm returns the term in which the session leads an election. Token 0 means any term. The error is not_holder. If it matches
+// ErrHandover, the term is returned too, for Resign.
+func InTerm(ctx context.Context, c recipe.Conn, name string, token op.Zxid) (*Term, error) {
 	l, err := LeaderOf(ctx, c, name)
 	if err != nil {
 		return nil, err
 	}
 	never := &op.Error{Code: op.NotHolder, Outcome: op.Decided, Detail: fmt.Sprintf("%s doesn't lead %s", c.Session(), name)}
-	if l.Token == 0 || l.Session != c.Session() {
+	switch {
+	case l.Token == 0 || l.Session != c.Session():
+		return nil, never
+	case token != 0 && token != l.Token:
+		never.Detail = "the session leads " + name + " in another term"
 		return nil, never
 	}
 	dir, _ := recipe.Dir(recipe.ElectionsDir, name)
 	t := &Term{Name: name, Token: l.Token, Path: op.Join(dir, l.node), ID: l.ID, queue: waitQueue{conn: c, dir: dir}}
-	res, err := c.Read(ctx, &op.Exists{Path: t.Path}, linearizable)
-	if err != nil {
+	if t.record, err = recordOf(ctx, c, dir, l.Token); err != nil {
 		return nil, err
 	}
-	if res.Stat == nil {
-		return nil, never
+	exists, err := t.queue.checkLeader(ctx, t.Path, t.Token)
+	if !exists {
+		return nil, cmp.Or(recipe.Unless(err, op.NotHolder), error(never))
 	}
-	t.czxid = res.Stat.Czxid
-	t.record, err = recordOf(ctx, c, dir, l.Token)
 	return t, err
 }
 
@@ -375,6 +430,11 @@ func InTerm(ctx context.Context, c recipe.Conn, name string) (*Term, error) {
 type ElectionInfo struct {
 	Info
 	Leader Leader
+}
+
+// Resigning reports whether a transfer has asked the leader to resign.
+func (i *ElectionInfo) Resigning() bool {
+	return len(i.Holders) > 0 && i.Holders[0].mzxid > i.Leader.Token
 }
 
 // InspectElection reads the leader, the candidates and the recent leaders. The error is no_lock if the election has
@@ -396,6 +456,7 @@ func lookAt(
 		return nil, err
 	}
 	i.closeTerm(l)
+	i.MinHoldOf = 0 // that node is the timer of a handover
 	if l.Token != 0 && len(i.Waiters) > 0 {
 		i.Waiters[0].Since = l.Since
 		i.Holders, i.Waiters = i.Waiters[:1:1], i.Waiters[1:]
@@ -406,62 +467,4 @@ func lookAt(
 // closeTerm removes the current term from the history. Its token isn't that of a participant, so it looks expired.
 func (i *Info) closeTerm(l Leader) {
 	i.History = slices.DeleteFunc(i.History, func(t PastHolder) bool { return t.Token == l.Token && t.Until == 0 })
-}
-
-// Transfer makes the candidate with this id the leader. One transaction deletes the nodes of all candidates before it,
-// including the leader's, which ends the term. Those that still campaign enter the wait queue again at its end. by is
-// recorded as the one who did it. The error is not_leader_candidate if there is no such candidate, and mixed_dialect if
-// there are candidates of another client library.
-func Transfer(ctx context.Context, c recipe.Conn, name, to, by string) error {
-	dir, err := recipe.Dir(recipe.ElectionsDir, name)
-	if err != nil {
-		return err
-	}
-	txn, refusal := planTransfer(ctx, c, name, to, by)
-	switch e, _ := errors.AsType[*op.Error](refusal); {
-	case refusal == nil && len(txn.Then) == 0 && !attempt.Repeats(c):
-		return nil
-	case refusal != nil && (e == nil || !slices.Contains([]op.Code{op.NoLock, op.NotLeaderCandidate, op.MixedDialect}, e.Code)):
-		return refusal
-	}
-	_, err = attempt.Once(ctx, c, txn, refusal, noCandidate(dir, "the first request with this key was refused"))
-	if errors.Is(err, &op.Error{Code: op.NoNode}) {
-		return noCandidate(dir, "the candidates have changed in the meantime; try again")
-	}
-	return err
-}
-
-func noCandidate(dir, detail string) error {
-	return &op.Error{Code: op.NotLeaderCandidate, Outcome: op.Decided, Path: dir, Detail: detail}
-}
-
-// planTransfer returns a transaction that deletes the nodes of all candidates before to, if that one still exists.
-func planTransfer(ctx context.Context, r recipe.Reader, name, to, by string) (*op.Txn, error) {
-	i, err := InspectElection(ctx, r, name)
-	if err != nil {
-		return nil, err
-	}
-	line := append(slices.Clone(i.Holders), i.Waiters...)
-	if other := (&Info{Waiters: line}).foreign(); other != "" {
-		return nil, noPriorities(i.Dir, other)
-	}
-	at := slices.IndexFunc(line, func(c Participant) bool { return c.Owner == to })
-	if at < 0 {
-		return nil, noCandidate(i.Dir, fmt.Sprintf("there is no candidate %q", to))
-	}
-	txn, ahead := &op.Txn{If: []op.Op{&op.Check{Path: line[at].Path, If: op.Always}}}, line[:at]
-	if i.Leader.Token != 0 && at > 0 {
-		record, err := recordOf(ctx, r, i.Dir, i.Leader.Token)
-		if err != nil {
-			return nil, err
-		}
-		txn.Then = ending(i.Dir, line[0].Path, line[0].Token, record, historyRecord{
-			Token: i.Leader.Token, Owner: i.Leader.ID, Session: i.Leader.Session, Ended: Broken, By: by,
-		})
-		ahead = ahead[1:]
-	}
-	for _, c := range ahead {
-		txn.Then = append(txn.Then, deleteExact(c.Path, c.Token))
-	}
-	return txn, nil
 }

@@ -27,6 +27,8 @@ type Participant struct {
 	Since    op.Time // time of the grant, or of the arrival
 
 	foreign bool // created by another client library
+	grace   time.Duration
+	arrived op.Zxid
 	number  uint64
 	kind    op.NodeKind
 	ttl     time.Duration
@@ -204,6 +206,7 @@ func (i *Info) add(n op.Node) {
 	i.Waiters = append(i.Waiters, Participant{
 		Path: n.Path, Token: n.Stat.Czxid, Session: n.Stat.EphemeralOwner, Owner: c.Owner, Label: c.Label,
 		Priority: c.Priority, Shared: locknode.Shared(name), Slots: locknode.Slots(name), Since: n.Stat.Ctime,
+		grace: time.Duration(c.Grace) * time.Millisecond, arrived: c.Arrived,
 		foreign: !ours, number: number, kind: n.Stat.Kind, ttl: n.Stat.TTL, mzxid: n.Stat.Mzxid, mtime: n.Stat.Mtime,
 	})
 }

@@ -177,11 +177,11 @@ func (l *Lock) acquire(ctx context.Context, wait bool) (*Grant, error) {
 	if err := ctx.Err(); errors.Is(err, context.Canceled) {
 		return nil, l.heldError(err)
 	}
-	p, err := l.join()
+	p, err := l.join(wait && l.seemsTaken())
 	if err != nil {
 		return nil, err
 	}
-	if l.first(p) && !p.minHold && l.spec.AtLeast == 0 && !l.followsDowngrades() {
+	if l.first(p) && !p.minHold && l.spec.AtLeast == 0 && p.record != "" {
 		return l.granted(p), nil
 	}
 	if l.spec.MaxAhead > 0 && int(p.rank.Position) > l.spec.MaxAhead {
@@ -212,9 +212,24 @@ func (l *Lock) granted(p *queuePosition) *Grant {
 	return g
 }
 
+// seemsTaken guesses whether an exclusive lock has participants, if that costs no round trip. A wrong guess costs a write.
+func (l *Lock) seemsTaken() bool {
+	if _, ok := l.conn.(Expecter); !ok || !l.isExclusive() {
+		return false
+	}
+	res, err := l.conn.Read(l.conn.Context(), &op.Exists{Path: l.dir}, op.ReadOptions{Level: op.Eventual})
+	return err == nil && res.Stat != nil && res.Stat.NumChildren > 0
+}
+
+func (l *Lock) expectWait() {
+	if e, ok := l.conn.(Expecter); ok {
+		e.ExpectWait()
+	}
+}
+
 // join enters the wait queue with a name that the other participants recognise. Unless the spec has a naming scheme, the
 // first participant determines it. That one may have changed in the meantime, so join makes several attempts.
-func (l *Lock) join() (*queuePosition, error) {
+func (l *Lock) join(willWait bool) (*queuePosition, error) {
 	id, err := newID(l.rand)
 	if err != nil {
 		return nil, err
@@ -224,6 +239,10 @@ func (l *Lock) join() (*queuePosition, error) {
 	record := l.record(0)
 	if l.followsDowngrades() {
 		record = nil // Held takes a first participant with a record for the holder
+	}
+	if willWait {
+		record = nil
+		l.expectWait()
 	}
 	var leave []op.Op
 	for range 3 {
@@ -283,6 +302,9 @@ func (l *Lock) first(p *queuePosition) bool {
 // waitForGrant acquires the lock if that didn't happen by entering the wait queue: it waits and then confirms the
 // grant.
 func (l *Lock) waitForGrant(ctx context.Context, p *queuePosition, wait bool) error {
+	if wait && p.record != "" && !l.first(p) {
+		l.expectWait()
+	}
 	if err := l.undoRecord(p); err != nil {
 		return err
 	}
@@ -346,23 +368,42 @@ func (l *Lock) refuseReentrance(ctx context.Context, p *queuePosition) error {
 		case !l.owns(n), l.spec.Scoped && isScoped(n.Data):
 			p.orphan = orphanOf(name, n)
 		default:
-			holds, err := l.stillHolds(ctx, name, func() (bool, error) {
+			return l.refuseHolder(ctx, name, func() (bool, error) {
 				if !l.followsDowngrades() && !p.minHold { // nothing else can delay the first participant
 					return true, nil
 				}
 				record, err := recordOf(ctx, l.conn, l.dir, n.Stat.Czxid)
 				return record != "" || locknode.Shared(name), err // the record of a reader may have been tidied
 			})
-			if !holds {
-				return err
-			}
-			return &op.Error{
-				Code: op.LockHeld, Outcome: op.Decided, Path: l.dir, Detail: fmt.Sprintf(
-					"this session already holds the lock as %q, and locks aren't reentrant; use another owner to wait for it", l.spec.Owner),
-			}
 		}
 	}
-	return nil
+	return l.refuseReader(ctx, p)
+}
+
+// refuseReader is refuseReentrance for the readers behind the first one. It needs an Owner, because otherwise each waiter would
+// have to list all others. The Go client counts its own readers instead.
+func (l *Lock) refuseReader(ctx context.Context, p *queuePosition) error {
+	if _, ok := l.conn.(Owner); !ok || l.spec.Scoped || !locknode.Shared(p.rank.First) {
+		return nil
+	}
+	holders, _, err := Own(ctx, l.conn, l.dir)
+	for _, h := range holders {
+		if h.Shared && h.Owner == l.spec.Owner && h.Path != p.path {
+			return l.refuseHolder(ctx, op.Base(h.Path), func() (bool, error) { return true, nil })
+		}
+	}
+	return err
+}
+
+// refuseHolder returns an error unless the holder with this name, which has the same session and owner, was just deleted.
+func (l *Lock) refuseHolder(ctx context.Context, name string, granted func() (bool, error)) error {
+	if holds, err := l.stillHolds(ctx, name, granted); !holds {
+		return err
+	}
+	return &op.Error{
+		Code: op.LockHeld, Outcome: op.Decided, Path: l.dir, Detail: fmt.Sprintf(
+			"this session already holds the lock as %q, and locks aren't reentrant; use another owner to wait for it", l.spec.Owner),
+	}
 }
 
 func isScoped(data []byte) bool {
@@ -480,24 +521,37 @@ func (l *Lock) heldError(cause error) error {
 // Release releases the lock. It deletes exactly the node that was granted, so a repeated or late release doesn't affect
 // a later holder. If the lock was already lost, the error is not_holder or session_expired.
 func (g *Grant) Release(context.Context) error {
-	t := historyRecord{Owner: g.Owner, Session: g.queue.conn.Session(), Ended: Released}
-	_, err := g.queue.do(&op.Txn{Then: ending(g.queue.dir, g.Path, g.Token, g.record, t)})
-	if errors.Is(err, &op.Error{Code: op.NoNode}) || errors.Is(err, &op.Error{Code: op.BadVersion}) {
+	return g.ended(g.queue.release(&op.Txn{Then: g.releasing()}, g.Path))
+}
+
+// Undo releases a lock that was never used, and ends its minimum hold. The errors are those of Release.
+func (g *Grant) Undo(context.Context) error {
+	minHold := g.queue.minHoldPath()
+	return g.ended(g.queue.release(&op.Txn{
+		If:   []op.Op{&op.Check{Path: minHold, If: op.Always}}, // while g holds the lock, it can't belong to another grant
+		Then: append(g.releasing(), &op.Delete{Path: minHold, If: op.Always}),
+		Else: g.releasing(),
+	}, g.Path))
+}
+
+func (g *Grant) releasing() []op.Op {
+	return ending(deleteParticipant(g.Path), g.record, historyRecord{
+		Token: g.Token, Owner: g.Owner, Session: g.queue.conn.Session(), Ended: Released,
+	})
+}
+
+// ended converts the error of an operation on the holder's node.
+func (g *Grant) ended(err error) error {
+	if errors.Is(err, &op.Error{Code: op.NoNode}) {
 		err = g.queue.notHeld(g.queue.conn.Context(), g.Token, g.record)
 	}
 	return g.queue.lost(err)
 }
 
-// Undo releases a lock that was never used, and ends its minimum hold.
-func (g *Grant) Undo(context.Context) error {
-	t := historyRecord{Owner: g.Owner, Session: g.queue.conn.Session(), Ended: Released}
-	end, minHold := ending(g.queue.dir, g.Path, g.Token, g.record, t), g.queue.minHoldPath()
-	_, err := g.queue.do(&op.Txn{
-		If:   []op.Op{&op.Check{Path: minHold, If: op.Always}}, // while g holds the lock, it can't belong to another grant
-		Then: append(slices.Clone(end), &op.Delete{Path: minHold, If: op.Always}),
-		Else: end,
-	})
-	return err
+// check returns not_holder if the lock was lost.
+func (g *Grant) check() error {
+	_, err := g.queue.conn.Read(g.queue.conn.Context(), &op.Rank{Path: g.Path}, linearizable)
+	return g.ended(err)
 }
 
 // notHeld returns the error for a client that no longer holds the lock. It includes the reason if that was recorded.
@@ -519,25 +573,31 @@ func (l *waitQueue) notHeld(ctx context.Context, token op.Zxid, record string) e
 // Lost waits until the lock is no longer held, and returns the reason: not_holder if Release or Break deleted its node;
 // session_expired if the session is lost or can't be confirmed. If ctx ends first, Lost returns its error.
 func (g *Grant) Lost(ctx context.Context) error {
-	return g.queue.waitUntilDeleted(ctx, g.Path, g.Token, g.Token, g.first, g.record)
+	return g.queue.waitUntilLost(ctx, &queuePosition{path: g.Path, zxid: g.Token}, g.Token, g.first, g.record)
 }
 
-// waitUntilDeleted waits until the node that was created at czxid is deleted. token is the fencing token of the grant.
-// See awaitLoss for granted.
-func (l *waitQueue) waitUntilDeleted(ctx context.Context, path string, czxid, token, granted op.Zxid, record string) error {
+// waitUntilLost waits until the node of p is deleted, or if p leads, until it is asked to resign. token is the fencing token of
+// the grant. See awaitLoss for granted.
+func (l *waitQueue) waitUntilLost(ctx context.Context, p *queuePosition, token, granted op.Zxid, record string) error {
 	within, end := l.during(ctx)
 	defer end()
-	p := &queuePosition{path: path, token: czxid, zxid: czxid}
 	for {
 		gone, err := l.awaitLoss(within, p, granted)
 		if err == nil && !gone {
 			err = l.refresh(within, p)
 		}
+		if err == nil && !gone && p.leads {
+			_, err = l.checkLeader(within, p.path, token)
+		}
 		switch {
+		case errors.Is(err, ErrHandover):
+			return err
 		case gone || errors.Is(err, &op.Error{Code: op.NotHolder}):
 			return l.lost(l.notHeld(within, token, record))
 		case ctx.Err() != nil:
 			return ctx.Err()
+		case p.leads && errors.Is(err, &op.Error{Code: op.Denied}): // only a watch for the deletion outlasts a missing right
+			p.leads = false
 		case err != nil:
 			return l.lost(err)
 		}

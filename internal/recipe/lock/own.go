@@ -12,8 +12,30 @@ import (
 
 // Owner is a Conn that can list the nodes of its session. With other Conns, all nodes of a directory are searched.
 type Owner interface {
-	// Ephemerals returns the paths of the session's ephemeral nodes that are children of dir.
+	// Ephemerals returns the paths of the session's ephemeral nodes that are children of dir. It is linearizable, and later reads of
+	// any level see no older state.
 	Ephemerals(ctx context.Context, dir string) ([]string, error)
+}
+
+// caughtUp returns the Conn for the reads that follow ephemerals. Those of an Owner need no round trip to the leader each.
+func caughtUp(c recipe.Conn) recipe.Conn {
+	if _, ok := c.(Owner); ok {
+		return localReads{c}
+	}
+	return c
+}
+
+type localReads struct{ recipe.Conn }
+
+func (c localReads) Read(ctx context.Context, o op.Op, ro op.ReadOptions) (*op.Result, error) {
+	ro.Level = op.Eventual
+	return c.Conn.Read(ctx, o, ro)
+}
+
+// Expecter is the Conn of a member, whose reads of its own state cost nothing, and which writes something before a wait.
+type Expecter interface {
+	// ExpectWait says that a wait will probably follow the next write.
+	ExpectWait()
 }
 
 // Adopter is the Conn of a member. Its session may have nodes from failed requests, which another member is about to delete.
@@ -23,7 +45,13 @@ type Adopter interface {
 	Adopt(ctx context.Context, path string, force bool) error
 }
 
-// stillHolds reports whether the first participant, which has the same session and owner, holds the lock and will keep it. It
+// Evictor is the Conn of a member, whose Do deletes no node that another request of the session has created.
+type Evictor interface {
+	// Evict is Do without that restriction.
+	Evict(ctx context.Context, o op.Op) (*op.Result, error)
+}
+
+// stillHolds reports whether a holder's node, which has the same session and owner, holds the lock and will keep it. It
 // returns false without an error if that participant was just deleted. granted reports whether a renewal would succeed.
 //
 // The caller must not wait behind such a participant: if a failed request has left it, its member may never come back. Nor can the
@@ -56,6 +84,7 @@ func Own(ctx context.Context, c recipe.Conn, dir string) (holders, waiters []Par
 	if err != nil {
 		return nil, nil, err
 	}
+	c = caughtUp(c)
 	i := &Info{Dir: dir}
 	for _, path := range paths {
 		if err := i.read(ctx, c, path); err != nil {
@@ -112,7 +141,7 @@ func ephemerals(ctx context.Context, c recipe.Conn, dir string) (paths []string,
 }
 
 // Held returns the grant of a lock that the session holds, for a program that has stored only the token. Token 0 means
-// the only grant of the session. The error is not_holder.
+// the only grant of the session. The error is not_holder, or bad_request if the session has several.
 func Held(ctx context.Context, c recipe.Conn, name string, token op.Zxid) (*Grant, error) {
 	dir, err := recipe.Dir(recipe.LocksDir, name)
 	if err != nil {
@@ -122,7 +151,10 @@ func Held(ctx context.Context, c recipe.Conn, name string, token op.Zxid) (*Gran
 	if err != nil {
 		return nil, err
 	}
-	l := waitQueue{conn: c, dir: dir}
+	if token == 0 && len(holders) > 1 {
+		return nil, Ambiguous(dir)
+	}
+	l := waitQueue{conn: caughtUp(c), dir: dir}
 	for _, h := range holders {
 		if token != 0 && token != h.Token {
 			continue
@@ -130,15 +162,24 @@ func Held(ctx context.Context, c recipe.Conn, name string, token op.Zxid) (*Gran
 		if kept, err := l.minHoldToken(ctx); err != nil || (kept != 0 && kept != h.Token) {
 			return nil, errors.Join(err, l.notHeldBySession(ctx, name, token))
 		}
-		record, err := recordOf(ctx, c, dir, h.Token)
+		record, err := recordOf(ctx, l.conn, dir, h.Token)
 		if err == nil && record == "" && !h.Shared { // a waiter has no record
 			if reader, err := l.downgraded(ctx, h.Path); err != nil || reader != "" {
 				return nil, errors.Join(err, l.notHeldBySession(ctx, name, token))
 			}
 		}
+		l.conn = c
 		return &Grant{Name: name, Token: h.Token, Path: h.Path, Owner: h.Owner, queue: l, record: record}, err
 	}
 	return nil, l.notHeldBySession(ctx, name, token)
+}
+
+// Ambiguous returns the error for a request without a token, if its session has several grants in dir.
+func Ambiguous(dir string) error {
+	return &op.Error{
+		Code: op.BadRequest, Outcome: op.Decided, Path: dir,
+		Detail: "this session holds " + dir + " more than once; add the token of the grant that you mean",
+	}
 }
 
 // minHoldToken returns the token of the holder whose minimum hold isn't over, or 0.

@@ -1,9 +1,9 @@
 package lock
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/locknode"
@@ -16,7 +16,7 @@ import (
 // Each grant has a record: a TTL node in the history directory of the lock. It is a sequence node, so the transaction
 // of the grant can append it without reading the directory. If the lock is free, the record is created together with
 // the participant's node, and the record's czxid is the token. A participant that has to wait deletes the record again,
-// and creates one when it gets the lock.
+// and creates one when it gets the lock. One that expects to wait enters without a record.
 //
 // The client that ends a grant adds the reason to the record, and so does the state machine when the holder closes its session. If a
 // record has no reason and its participant's node doesn't exist, the session has expired. No process has to be alive to record that.
@@ -49,17 +49,25 @@ func (l *waitQueue) recordOp(data []byte) *op.Create {
 	}
 }
 
-// ending returns the operations that end a grant: they delete the node that was created at czxid, and record the
-// reason.
-func ending(dir, path string, czxid op.Zxid, record string, t historyRecord) []op.Op {
-	t.Token = cmp.Or(t.Token, czxid)
+// ending returns the operations that end a grant: the deletion of its node, and the record of the reason.
+func ending(node *op.Delete, record string, t historyRecord) []op.Op {
 	if record == "" {
-		l := waitQueue{dir: dir}
-		return []op.Op{deleteExact(path, czxid), l.recordOp(encode(t))}
+		l := waitQueue{dir: op.Parent(node.Path)}
+		return []op.Op{node, l.recordOp(encode(t))}
 	}
-	return []op.Op{deleteExact(path, czxid), &op.Create{
+	return []op.Op{node, &op.Create{
 		Path: record, Data: encode(t), Kind: op.TTL, TTL: keepFor, Replace: true, Parents: true,
 	}}
+}
+
+// release executes the transaction by which a holder gives up the node at path. A holder that has lost the right to write the
+// history deletes only its node, which needs no right.
+func (l *waitQueue) release(txn *op.Txn, path string) error {
+	_, err := l.do(txn)
+	if errors.Is(err, &op.Error{Code: op.Denied}) {
+		_, err = l.do(deleteParticipant(path))
+	}
+	return err
 }
 
 // latestRecords reads the last keepRecords records of a lock or election, in order. tidy ensures that there are few
@@ -81,7 +89,7 @@ func latestRecords(ctx context.Context, r recipe.Reader, dir string) ([]op.Node,
 // recordOf returns the path of the record with this token, or "" if it isn't among the latest.
 func recordOf(ctx context.Context, r recipe.Reader, dir string, token op.Zxid) (string, error) {
 	records, err := latestRecords(ctx, r, dir)
-	for _, n := range records {
+	for _, n := range slices.Backward(records) { // that of a holder is usually the last one
 		if pastHolderOf(n).Token == token {
 			return n.Path, nil
 		}

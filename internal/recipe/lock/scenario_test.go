@@ -27,9 +27,10 @@ import (
 //	cancel WHO               ends the context of WHO
 //	expire S, close S        ends the session, by expiry or by its owner; the client notices it
 //	foreign S PATH [plain]   creates a node of another client library: a sequence node, or one with this name
-//	hold WHO                 waits for the loss of the lock, with a log
+//	hold WHO                 waits for the loss of the lock or term, with a log
 //	held S NAME              asks whether the session holds the lock
 //	delete PATH
+//	touch WHO                writes to the node of WHO
 //	break NAME [token=N]     breaks the lock
 //	transfer NAME ID
 //	pass D                   advances the cluster clock
@@ -53,6 +54,7 @@ type scenario struct {
 type act struct {
 	task    *task
 	grant   *Grant
+	term    *Term
 	release func() error
 }
 
@@ -116,6 +118,8 @@ func (s *scenario) command(t *testing.T, d *datadriven.TestData) string {
 		_, err = Held(t.Context(), s.session(word(0)), word(1), 0)
 	case "delete":
 		s.apply(&op.Request{Op: &op.Delete{Path: word(0), If: op.Always}}, 0)
+	case "touch":
+		s.apply(&op.Request{Op: &op.Set{Path: s.acts[word(0)].grant.Path, If: op.Always}}, 0)
 	case "break":
 		_, err = Break(t.Context(), admin, word(0), op.Zxid(number(arg(d, "token", "0"))), "ops")
 	case "transfer":
@@ -206,10 +210,18 @@ func (c logging) Log() *slog.Logger {
 }
 
 func (s *scenario) hold(who string) {
-	g := *s.acts[who].grant
+	a := s.acts[who]
 	s.spawn(who, func(ctx context.Context, t *task) {
 		defer stopped()
-		g.queue.conn = logging{s.session(who).as(t), &s.out}
+		c := logging{s.session(who).as(t), &s.out}
+		if a.term != nil {
+			term := &Term{Token: a.term.Token, Path: a.term.Path, queue: a.term.queue, record: a.term.record}
+			term.queue.conn = c
+			s.fail(who, term.Lost(ctx))
+			return
+		}
+		g := *a.grant
+		g.queue.conn = c
 		s.fail(who, g.Lost(ctx))
 	})
 }
@@ -264,7 +276,7 @@ func (s *scenario) elect(d *datadriven.TestData, who, name string) {
 			return
 		}
 		s.say("%s: leads %s, term %d", who, name, term.Token)
-		term.queue.conn = c
+		term.queue.conn, a.term = c, term
 		a.release = func() error { return term.Resign(ctx) }
 	})
 	s.acts[who] = a

@@ -94,9 +94,9 @@ func (l *Lock) awaitDowngraded(ctx context.Context, p *queuePosition, wait bool)
 	return nil
 }
 
-// awaitLoss waits until the holder's node may have been deleted, and reports whether it saw that. If granted is the zxid at
-// which the holder was the first participant, and errors are logged, it also watches who arrives from then on. Other holders
-// don't, so that an arrival wakes at most one.
+// awaitLoss waits until the holder's node may have been deleted, or that of a leader changed, and reports whether it saw a
+// deletion. If granted is the zxid at which the holder was the first participant, and errors are logged, it also watches who
+// arrives from then on. Other holders don't, so that an arrival wakes at most one.
 func (l *waitQueue) awaitLoss(ctx context.Context, p *queuePosition, granted op.Zxid) (gone bool, err error) {
 	f := watch.Filter{Path: p.path, Types: watch.TypesOf(op.Deleted)}
 	log := recipe.Log(l.conn)
@@ -105,8 +105,12 @@ func (l *waitQueue) awaitLoss(ctx context.Context, p *queuePosition, granted op.
 		f = watch.Filter{Path: l.dir, Scope: watch.Children, Types: watch.TypesOf(op.Created, op.Deleted)}
 		p.zxid = max(p.zxid, granted)
 	}
-	err = l.awaitEvents(ctx, p, f, func(list []op.Event) bool {
+	if p.leads {
+		f.Types |= watch.TypesOf(op.Changed)
+	}
+	err = l.awaitEvents(ctx, p, f, func(list []op.Event) (changed bool) {
 		for _, ev := range list {
+			changed = changed || (ev.Path == p.path && ev.Type == op.Changed)
 			gone = gone || (ev.Path == p.path && deleted(ev))
 			if logs && !gone && ev.Type == op.Created && l.isStranger(ctx, p, ev) {
 				logs = false
@@ -114,7 +118,7 @@ func (l *waitQueue) awaitLoss(ctx context.Context, p *queuePosition, granted op.
 					"path", l.dir, "node", op.Base(ev.Path), "scheme", locknode.Family(ev.Path))
 			}
 		}
-		return gone
+		return gone || changed
 	})
 	return gone, err
 }

@@ -36,6 +36,11 @@ type queuePosition struct {
 	orphan   orphan // the node of a lost holder, if known
 	reported int    // number of participants ahead in the last call of Waiting; -1 if there was none
 	marker   string // path of the marker for a waiter of a semaphore; see slot.go
+
+	// For elections; see handover.go.
+	arrived op.Zxid  // the token of the candidate's first node, if it has let another candidate pass; otherwise 0
+	handed  handover // the last one that the candidate has seen
+	leads   bool     // a change of the node asks for the end of the term
 }
 
 func (p *queuePosition) name() string { return op.Base(p.path) }
@@ -46,6 +51,9 @@ type participantData struct {
 	Label
 	Priority int  `json:"priority,omitempty"`
 	Scoped   bool `json:"scoped,omitempty"` // see Spec
+
+	Arrived op.Zxid `json:"arrived,omitempty"` // see queuePosition
+	Grace   int64   `json:"grace,omitempty"`   // milliseconds that a leader gets to resign; 0 if its release can't be asked to
 }
 
 // recreateFrom is the sequence number from which an empty wait queue is deleted and created again, so that numbers
@@ -176,7 +184,7 @@ func (l *waitQueue) sweep(prefix string, err error) error {
 func (l *waitQueue) leave(p *queuePosition) error {
 	_, err := l.do(&op.Txn{Then: l.leaving(p)})
 	if errors.Is(err, &op.Error{Code: op.Denied}) { // the node alone needs no rights
-		_, err = l.do(deleteExact(p.path, p.token))
+		_, err = l.do(deleteParticipant(p.path))
 	} else if !errors.Is(err, &op.Error{Code: op.NoNode}) {
 		return err
 	}
@@ -190,17 +198,20 @@ func (l *waitQueue) leave(p *queuePosition) error {
 }
 
 func (l *waitQueue) leaving(p *queuePosition) []op.Op {
-	ops := []op.Op{deleteExact(p.path, p.token)}
+	ops := []op.Op{deleteParticipant(p.path)}
 	if p.record != "" {
 		ops = append(ops, &op.Delete{Path: p.record, If: op.Always})
 	}
 	return append(ops, p.deleteMarker()...)
 }
 
-// deleteExact deletes the node that was created at token, but not a later one with the same path, so a late repetition
-// does no harm.
-func deleteExact(path string, token op.Zxid) *op.Delete {
-	return &op.Delete{Path: path, If: op.Cond{Version: op.AnyVersion, Mzxid: token}}
+// deleteParticipant deletes a participant's node. No later node has its name, so a late repetition does no harm. With a condition,
+// a write to the node would keep its participant from leaving.
+func deleteParticipant(path string) *op.Delete { return &op.Delete{Path: path, If: op.Always} }
+
+// deleteExact deletes a node unless it was changed or created after mzxid.
+func deleteExact(path string, mzxid op.Zxid) *op.Delete {
+	return &op.Delete{Path: path, If: op.Cond{Version: op.AnyVersion, Mzxid: mzxid}}
 }
 
 // refresh reads the node's position again. If the node is missing although its session is alive, another client has

@@ -176,6 +176,12 @@ func (r *Run) Undo(ctx context.Context) error {
 	return err
 }
 
+// Abandon ends the run as unfinished, as the end of its session would. That needs no rights.
+func (r *Run) Abandon(ctx context.Context) error {
+	_, err := r.o.conn.Do(ctx, &op.Delete{Path: r.o.at(RunNode), If: op.Cond{Version: op.AnyVersion, Mzxid: r.Token}})
+	return err
+}
+
 func (o *Once) notMine(at op.Zxid, why string) error {
 	return &op.Error{Code: op.NotHolder, Outcome: op.Decided, Path: o.dir, Zxid: at, Detail: why}
 }

@@ -69,6 +69,10 @@ func (q *Queue) setAside(ctx context.Context, id string, claim op.Zxid, data []b
 	return q.ended(id, err)
 }
 
+// staysInQueue reports whether setAside has failed because there are too many failed items, or because the item is larger than the
+// cluster's limits allow by now. The item is then delivered again, because otherwise it would block those behind it.
+func staysInQueue(err error) bool { return is(err, op.QuotaExceeded) || is(err, op.TooLarge) }
+
 func (q *Queue) makeFailed(ctx context.Context) error {
 	dir, err := q.conn.Read(ctx, &op.Get{Path: q.dir}, op.ReadOptions{Level: op.Linearizable})
 	if err != nil {

@@ -266,3 +266,52 @@ func testManyConsumers(t *testing.T, w *recipetest.World) {
 		}
 	}
 }
+
+// TestTooLargeToSetAside: an item from before a lower limit doesn't block those behind it.
+func TestTooLargeToSetAside(t *testing.T) {
+	bothWays(t, func(t *testing.T, w *recipetest.World) {
+		q := open(t, w.Open())
+		err := q.Configure(t.Context(), queue.Limits{Items: 10, Bytes: 1 << 20, Attempts: 1})
+		large := push(t, q, strings.Repeat("x", 5000))
+		next := push(t, q, "next")
+		_, limitErr := w.Guest().Do(t.Context(), &op.SetLimits{Limits: op.Limits{DataBytes: 4096}})
+		d := receive(t, q)
+		if err := errors.Join(err, limitErr, q.Fail(t.Context(), d.ID, d.Claim, "bad")); err != nil {
+			t.Fatal(err)
+		}
+		if d := receive(t, q); d.ID != next {
+			t.Errorf("during the delay of the large item, %s is received; want %s", d.ID, next)
+		}
+		w.Pass(time.Minute)
+		if d := receive(t, q); d.ID != large {
+			t.Errorf("after the delay, %s is received; want %s", d.ID, large)
+		}
+	})
+}
+
+// TestLineDeleted: consumers whose places an operator has deleted go on waiting.
+func TestLineDeleted(t *testing.T) {
+	bothWays(t, func(t *testing.T, w *recipetest.World) {
+		received := 0
+		for range 2 {
+			q := open(t, w.Open())
+			w.Go(func() {
+				if _, err := q.Receive(t.Context()); err != nil {
+					t.Errorf("Receive: %v", err)
+				}
+				received++
+			})
+		}
+		w.Run()
+		if _, err := w.Guest().Do(t.Context(), &op.Delete{Path: "/waiting", If: op.Always, Recursive: true}); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 {
+			push(t, open(t, w.Guest()), "job")
+			w.Run()
+		}
+		if received != 2 {
+			t.Errorf("%d of 2 consumers have received an item", received)
+		}
+	})
+}

@@ -300,7 +300,7 @@ func (q *Queue) giveBack(ctx context.Context, id string, claim op.Zxid, reason s
 		if err == nil {
 			err = q.setAside(ctx, id, claim, item.Data, About{attempts, item.Stat.Ctime, reason})
 		}
-		if !is(err, op.QuotaExceeded) && !is(err, op.NoNode) {
+		if !staysInQueue(err) && !is(err, op.NoNode) {
 			return err
 		}
 	}

@@ -42,7 +42,8 @@ var ErrEmpty error = &op.Error{Code: op.NoNode, Outcome: op.Decided, Detail: "no
 
 // Terms say what a receipt accepts. A worker derives them from the slot that it fills; see Consume.
 type Terms struct {
-	Wait bool // for an item, instead of returning ErrEmpty
+	Wait   bool // for an item, instead of returning ErrEmpty
+	InLine bool // enter the line before the first try; needs Wait
 
 	// Until NoLastUntil has ended, the receipt takes no item for its last attempt. It may be nil.
 	NoLastUntil context.Context
@@ -131,6 +132,9 @@ type receipt struct {
 func (r *receipt) run(ctx context.Context) (*Delivery, error) {
 	for ctx.Err() == nil {
 		o, err := r.take(ctx)
+		if r.lostPlace(err) {
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -140,8 +144,11 @@ func (r *receipt) run(ctx context.Context) (*Delivery, error) {
 		case setAside:
 			d := r.delivery
 			err = r.setAside(context.WithoutCancel(ctx), d.ID, d.Claim, d.Data, About{d.Attempts - 1, d.Pushed, Lost})
-			if is(err, op.QuotaExceeded) { // there are too many failed items, so it is delivered once more
+			if staysInQueue(err) {
 				return d, nil
+			}
+			if err = recipe.Unless(err, op.NotHolder); err != nil { // nobody else would return the item
+				recipe.CleanupFailed(r.conn, r.Undo(r.conn.Context(), d))
 			}
 		case tryAgain:
 		case giveUp:
@@ -155,16 +162,28 @@ func (r *receipt) run(ctx context.Context) (*Delivery, error) {
 		case standBack:
 			err = r.standBack(ctx)
 		}
-		if err != nil {
+		if err != nil && !r.lostPlace(err) {
 			return nil, err
 		}
 	}
 	return nil, ctx.Err()
 }
 
+// lostPlace reports whether err says that another client has deleted the receipt's place in the line. The receipt then begins again.
+func (r *receipt) lostPlace(err error) bool {
+	if r.place == nil || !r.place.IsGone(err) {
+		return false
+	}
+	r.place = nil
+	return true
+}
+
 // take tries once to claim the first available item. It reads before it writes, unless the last receipt has left items behind. An
 // empty queue thus costs a consumer at most one write.
 func (r *receipt) take(ctx context.Context) (outcome, error) {
+	if r.terms.InLine && r.place == nil {
+		return empty, nil
+	}
 	o := op.ReadOptions{Level: op.Linearizable}
 	if r.woken {
 		o = op.ReadOptions{Level: op.Eventual, MinZxid: r.at}

@@ -33,6 +33,12 @@ func (q *Queue) Lost(ctx context.Context, d *Delivery) error {
 	}
 }
 
+// Abandon ends a receipt of this session without a delay, as the end of the session would. That needs no rights.
+func (q *Queue) Abandon(ctx context.Context, id string, claim op.Zxid) error {
+	_, err := q.conn.Do(ctx, exactly(q.claim(id), claim))
+	return q.ended(id, err)
+}
+
 // recountOps is the number of receipts that one transaction counts again.
 const recountOps = 100
 

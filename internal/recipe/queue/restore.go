@@ -58,15 +58,15 @@ func RoleOf(path string) (r Role, queue, id string) {
 
 var roles = map[string]Role{queuenode.Items: Waiting, FailedDir: SetAside, queuenode.Attempts: Count, queuenode.Claims: Claim}
 
-// Standing is what a queue has about an item besides its data.
-type Standing struct {
+// RetryState is what a queue has about an item besides its data.
+type RetryState struct {
 	Attempts int64   // number of receipts
 	Due      op.Time // when its delay ends; 0 if it has none
 	Reason   string  // of the delay
 }
 
 // Add takes what a count or a delay says.
-func (s *Standing) Add(n *op.Node) {
+func (s *RetryState) Add(n *op.Node) {
 	if role, _, _ := RoleOf(n.Path); role == Count {
 		s.Attempts = attemptsOf(&n.Stat)
 		return
@@ -106,7 +106,7 @@ type Old struct {
 	ID   string
 	Data []byte
 	ACL  []op.ACL // nil for that of the queue
-	Standing
+	RetryState
 }
 
 // SkippingTo returns the operation by which the next push gets at least this number.

@@ -9,6 +9,7 @@ package waitqueue
 
 import (
 	"context"
+	"errors"
 
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
@@ -53,6 +54,12 @@ func (p *Place) First(ctx context.Context) error {
 		p.rank, p.zxid = *res.Rank, res.Zxid
 	}
 	return nil
+}
+
+// IsGone reports whether First or the operation of Leaving has failed with err because another client has deleted the place.
+func (p *Place) IsGone(err error) bool {
+	e, ok := errors.AsType[*op.Error](err)
+	return ok && e.Code == op.NoNode && (e.Path == p.path || e.Path == op.Parent(p.path))
 }
 
 // Leaving returns the operation that leaves the wait queue.

@@ -22,6 +22,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/front/zk"
+	"github.com/coord-kv/coord/internal/protocol/budget"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/watch"
 )
@@ -97,7 +98,7 @@ func New() *Config {
 		AutoReplaceAfter: time.Minute,
 		SpaceMark:        256 << 20,
 		SegmentBytes:     storage.DefaultSegmentBytes,
-		History:          watch.Limits{MemoryBytes: 16 << 20, TotalBytes: 256 << 20},
+		History:          watch.Limits{MemoryBytes: budget.DefaultHistory, TotalBytes: 256 << 20},
 		Limits:           limits,
 		ZooKeeper:        ZooKeeper{Options: zk.DefaultOptions(), ClientAuth: "need", KerberosService: "zookeeper"},
 		origins:          map[string]string{},
@@ -207,9 +208,9 @@ func (c *Config) timeOptions() []Option {
 
 func (c *Config) diskOptions() []Option {
 	return []Option{
-		option("space-mark", "free disk space below which new work is refused",
+		option("space-mark", "free disk space below which writes that add data are refused",
 			size[int64]{&c.SpaceMark, 1 << 20, 1 << 40}),
-		option("max-data", "size of the data above which new work is refused; the lowest value of all members applies "+
+		option("max-data", "size of the data above which writes that add more are refused; the lowest value of all members applies "+
 			"(default: a third of the memory, and less of a memory below 512MiB)",
 			size[int64]{&c.MaxData, 1 << 20, 1 << 40}),
 		option("segment-size", "size of each file of the write-ahead log", size[int64]{&c.SegmentBytes, 1 << 20, 1 << 30}),
@@ -234,7 +235,7 @@ func (c *Config) limitOptions() []Option {
 			number{&l.ConnRate, 100, 1_000_000}),
 		option("max-requests", "maximum number of requests in progress of one client, without those that wait", number{&l.Requests, 1, 1_000_000}),
 		option("max-watches", "maximum number of long polls and event streams of one client", number{&l.Watches, 1, 1_000_000}),
-		option("max-subscriptions", "maximum number of watches of one client, on ZooKeeper connections (default: one for each 1,600 bytes of memory) "+
+		option("max-subscriptions", "maximum number of watches of one client, on ZooKeeper connections (default: as many as the memory allows) "+
 			"and on WebSocket connections (default: 250,000)",
 			number{&l.Subscriptions, 1, 100_000_000}),
 		option("max-body-memory", "memory for the request bodies of one client, at most 1/32 of all memory",

@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/coord-kv/coord/internal/base/datafile"
 	"github.com/coord-kv/coord/internal/base/suggest"
 	"github.com/coord-kv/coord/internal/base/userfile"
 )
@@ -97,7 +98,7 @@ func readText(name string) ([]byte, error) {
 // aliases are rejected before they are expanded.
 func parseFile(name string, text []byte) (*file, error) {
 	p := &parser{file: &file{name: name}, options: New().withOldNames()}
-	root, err := userfile.Document(name, text)
+	root, err := datafile.Document(name, text)
 	if err != nil {
 		p.unreadable(err)
 		return nil, p.err()

@@ -1,49 +1,63 @@
 package config
 
 import (
-	"slices"
-
-	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/protocol/budget"
-	"github.com/coord-kv/coord/watch"
 )
 
-// BeyondBudget returns the options for clients that were set, and so apply instead of the budget.
-func (c *Config) BeyondBudget() []string {
-	return slices.DeleteFunc([]string{"max-connections", "max-watches", "max-subscriptions"}, func(option string) bool {
-		return c.origins[option] == ""
+// Budget returns the limits that apply with this much memory.
+func (c *Config) Budget(memory int64) budget.Budget {
+	return budget.For(memory, budget.Options{
+		Data: c.MaxData, History: int64(c.History.MemoryBytes), Bodies: c.Limits.BodyBytes, Answers: c.Limits.AnswerBytes,
 	})
 }
 
-// HistoryLimits returns History, with a default of history-memory that fits the budget.
-func (c *Config) HistoryLimits() watch.Limits {
-	l := c.History
-	if c.origins["history-memory"] == "" {
-		l.MemoryBytes = min(l.MemoryBytes, int(budget.Of(memory.Available()).History/2))
+// BeyondBudget returns the options for clients that differ from their defaults, and so apply instead of the budget.
+func (c *Config) BeyondBudget() (options []string) {
+	usual := New().Limits
+	if c.Limits.Conns != usual.Conns {
+		options = append(options, "max-connections")
 	}
-	return l
+	if c.Limits.Watches != usual.Watches {
+		options = append(options, "max-watches")
+	}
+	if c.Limits.Subscriptions != usual.Subscriptions {
+		options = append(options, "max-subscriptions")
+	}
+	return options
 }
 
-// warnOfMemory names the limits that the process can't reach. The limits for bodies and responses adapt to the memory by themselves.
+// warnOfMemory names the limits that the process can't reach.
 func (c *Config) warnOfMemory(warn func(format string, args ...any), memory int64) {
+	b := c.Budget(memory)
 	have := phrase.Mebibytes(memory)
 	for _, limit := range []struct {
 		option      string
 		value, most int64
 	}{
 		{"max-data", c.MaxData, budget.Of(memory).MostData()},
-		{"history-memory", int64(c.History.MemoryBytes), memory / 2}, // twice while it is written
-		{"segment-size", c.SegmentBytes, memory},                     // a start reads whole files
+		{"history-memory", b.History / 2, memory / 2}, // twice while it is written
+		{"segment-size", c.SegmentBytes, memory},      // a start reads whole files
 	} {
 		if limit.value > limit.most {
 			warn("%s is %s, but the member's %s of memory hold at most %s: lower it or add memory, or the member may be killed",
 				limit.option, showSize(limit.value), have, phrase.Mebibytes(limit.most))
 		}
 	}
-	// With the default, the watches of all clients fill up to a quarter of the memory.
-	if most := 4 * frontend.WatchesOf(memory); c.Limits.Subscriptions > most {
+	for _, limit := range []struct {
+		option                string
+		value, usual, applies int64
+	}{
+		{"max-body-memory", c.Limits.BodyBytes, budget.DefaultBodies, b.Bodies / 2},
+		{"max-answer-memory", c.Limits.AnswerBytes, budget.DefaultAnswers, b.Answers / 2},
+	} {
+		if limit.value > limit.applies && limit.value != limit.usual {
+			warn("%s is %s, but only %s apply, a 32nd of the member's %s of memory: lower it or add memory",
+				limit.option, showSize(limit.value), phrase.Mebibytes(limit.applies), have)
+		}
+	}
+	if most := frontend.WatchesOf(memory); c.Limits.Subscriptions > most {
 		warn("max-subscriptions is %d, but the member's %s of memory hold at most %d for each client: lower it or add memory", c.Limits.Subscriptions, have, most)
 	}
 }

@@ -2,22 +2,66 @@ package config
 
 import (
 	"fmt"
+	"runtime/debug"
 	"strings"
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"github.com/coord-kv/coord/api"
+	"github.com/coord-kv/coord/internal/base/memory"
+	"github.com/coord-kv/coord/internal/protocol/budget"
 )
+
+func withFlags(t *testing.T, all ...string) *Config {
+	c, flags := New(), pflag.NewFlagSet("", pflag.ContinueOnError)
+	c.Register(flags)
+	for _, flag := range all {
+		if err := flags.Parse([]string{"--" + flag}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return c
+}
+
+func TestDefaultsChangeNothing(t *testing.T) {
+	c := withFlags(t, "history-memory=16MiB", "max-body-memory=64MiB", "max-answer-memory=64MiB", "max-connections=16384", "max-watches=10000")
+	for _, memory := range []int64{128 << 20, 1 << 30, 8 << 30, budget.Unknown} {
+		if got, want := c.Budget(memory), budget.Of(memory); got != want {
+			t.Errorf("with the defaults as options, the budget is %+v, want %+v", got, want)
+		}
+	}
+	if got := c.BeyondBudget(); got != nil {
+		t.Errorf("%v apply instead of the budget, want none", got)
+	}
+	if got := withFlags(t, "max-connections=20000").BeyondBudget(); len(got) != 1 {
+		t.Errorf("%v apply instead of the budget, want max-connections", got)
+	}
+}
+
+// TestLoggedBudgetApplies: the budget that a member logs has the limits of its pools.
+func TestLoggedBudgetApplies(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	for _, limit := range []int64{256 << 20, 1 << 30, 8 << 30} {
+		debug.SetMemoryLimit(limit)
+		for _, flag := range []string{"name=n1", "max-body-memory=256MiB", "max-body-memory=2MiB", "max-answer-memory=100MiB", "max-data=1GiB"} {
+			c := withFlags(t, flag)
+			b, f := c.Budget(memory.Available()), api.NewGuard(api.Config{Limits: c.Limits}).Frontend()
+			logged, applied := [...]int64{b.Bodies, b.Answers, b.Clients}, [...]int64{f.Bodies.Total, f.Answers.Total, f.Memory.Total}
+			if logged != applied {
+				t.Errorf("--%s with %d bytes: bodies, responses and clients are logged as %v, but %v apply", flag, limit, logged, applied)
+			}
+		}
+	}
+}
 
 func TestWarnOfMemory(t *testing.T) {
 	for flag, warns := range map[string]bool{
 		"name=n1": false, "max-data=143MiB": false, "max-data=144MiB": true, "history-memory=128MiB": false, "history-memory=129MiB": true,
-		"segment-size=1GiB": true, "max-subscriptions=500000": false, "max-subscriptions=700000": true, "max-body-memory=64GiB": false,
+		"segment-size=1GiB": true, "max-subscriptions=500000": false, "max-subscriptions=700000": true, "max-body-memory=64GiB": true,
+		"max-body-memory=64MiB": false, "max-answer-memory=8MiB": false, "max-answer-memory=9MiB": true,
 	} {
-		c, flags := New(), pflag.NewFlagSet("", pflag.ContinueOnError)
-		c.Register(flags)
-		if err := flags.Parse([]string{"--" + flag}); err != nil {
-			t.Fatal(err)
-		}
+		c := withFlags(t, flag)
 		got := ""
 		c.warnOfMemory(func(format string, args ...any) { got += fmt.Sprintf(format, args...) }, 256<<20)
 		if option, _, _ := strings.Cut(flag, "="); strings.HasPrefix(got, option) != warns || (got != "") != warns {

@@ -255,6 +255,29 @@ func TestMistakes(t *testing.T) {
 			o.local("power zk1 on")
 			o.fails("standby", `way back isn't complete.*next: \./move.sh back`)
 		}},
+		{"member that doesn't stop", func(o *operator) {
+			o.toCoord()
+			const dropIn = "/run/systemd/system/coord.service.d"
+			o.on("zk2", "mkdir "+dropIn+`; printf '[Service]\nTimeoutStopSec=infinity\nExecStop=+sh -c "while [ -e `+dropIn+` ]; do sleep 1; done"\n' >`+
+				dropIn+"/hang.conf; systemctl daemon-reload")
+			out, err := o.try("back", "START_TIME_OF_TEST=1m")
+			o.on("zk2", "rm -r "+dropIn+"; systemctl daemon-reload")
+			if err != nil || !strings.Contains(out, "zk2 hasn't finished its step") {
+				o.t.Fatalf("move.sh back: %v, want success without zk2", err)
+			}
+			o.write("zk1")
+		}},
+		{"WORK is full", func(o *operator) {
+			const work = "/var/backups/coord-move"
+			const fill = "mkdir -p " + work + "; mount -t tmpfs -o size=4k none " + work + "; echo full >" + work + "/other"
+			o.on("zk3", fill)
+			o.refuses("zookeeper", "check", "zk3: .*no space left")
+			o.on("zk3", "umount "+work)
+			o.toCoord()
+			o.on("zk3", fill)
+			o.refuses("coord", "check-back", "zk3: .*"+work+": no space left")
+			o.on("zk3", "umount "+work)
+		}},
 		{"volumes of a majority aren't mounted", func(o *operator) {
 			o.toCoord()
 			o.on("zk3", "systemctl stop coord")

@@ -1,6 +1,8 @@
 package core
 
 import (
+	"errors"
+	"slices"
 	"sync/atomic"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -23,7 +25,14 @@ type Checkpoint struct {
 	// Awaited says that more than the deletion of the log depends on this checkpoint, so it is written at full speed. The core may
 	// set it at any time. At the usual pace, a large state takes minutes.
 	Awaited atomic.Bool
+
+	// Outdated says that a new member waits for the next checkpoint, and nothing for this one. The core may set it at any time. The
+	// driver should then stop writing, and report ErrOutdated.
+	Outdated atomic.Bool
 }
+
+// ErrOutdated is the result of a checkpoint that was given up for the next one. It isn't a failure.
+var ErrOutdated = errors.New("the checkpoint lacks a new member")
 
 // checkpointState says how far the next checkpoint is.
 type checkpointState uint8
@@ -32,6 +41,32 @@ const (
 	noCheckpoint      checkpointState = iota // none is in progress
 	checkpointQueued                         // it waits until the log on the disk has reached its index
 	checkpointWriting                        // the driver writes it
+)
+
+// urgency says how soon the next checkpoint is wanted. It is independent of the checkpoint in progress.
+//
+//	request     whenDue → requested; so does a checkpoint that was given up
+//	demand      whenDue, requested → demanded
+//	tick        demanded → requested, if no checkpoint was possible at the deadline
+//	beginIfDue  any → whenDue, if a checkpoint begins
+type urgency uint8
+
+const (
+	whenDue   urgency = iota // the schedule alone decides
+	requested                // at the next index that other members can check
+	demanded                 // like requested, but at any index once the deadline has passed
+)
+
+// retryState says what has followed from the last attempt to write a checkpoint.
+//
+//	CheckpointDone  any → noRetry or retryWhenDue, by its result, unless that is ErrOutdated
+//	tick            retryWhenDue → retryWithRoom, if no checkpoint fits on the disk
+type retryState uint8
+
+const (
+	noRetry       retryState = iota // it has succeeded, or there was none
+	retryWhenDue                    // it has failed, and the next one follows for the usual reasons
+	retryWithRoom                   // the next one also follows when it fits, so that the condition ends in an idle cluster too
 )
 
 // checkpoints takes one checkpoint at a time through its states. schedule decides when one is due, retention how much of the log
@@ -43,7 +78,11 @@ const (
 //	CheckpointDone  from the driver        checkpointWriting → noCheckpoint
 //	replaced        after a snapshot       checkpointQueued → noCheckpoint
 //
-// Other parts may call request, demand and hurry at any time. None of them changes the state.
+// Other parts may make these calls at any time. None of them changes the state:
+//
+//	hurry    the caller waits for the end of the checkpoint in progress, if there is one
+//	request  it needs a newer checkpoint that other members can check
+//	demand   it needs a newer checkpoint for this member's disk, also without a quorum
 type checkpoints struct {
 	c       *Core
 	state   checkpointState
@@ -51,14 +90,15 @@ type checkpoints struct {
 	last    lastCheckpoint
 
 	shortest, since interval // see schedule
-	requested       bool
-	deadline        int  // ticks until a demanded checkpoint begins at any index; 0 if there is none
-	pause           int  // ticks until tick or demand may request another checkpoint
-	failures        int  // in a row
-	cramped         bool // the disk has been too full for a checkpoint since the last one failed
 
-	burden burden // that the next checkpoint would remove
-	before burden // that current removes, if it succeeds
+	urgency  urgency
+	deadline int // ticks that are left while the urgency is demanded
+	retry    retryState
+	failures int // in a row; each doubles the pause
+	pause    int // ticks until tick or demand may request another checkpoint
+
+	reclaimable reclaimable // that the next checkpoint would remove
+	before      reclaimable // that current removes, if it succeeds
 
 	gap    int // bytes of log applied since the last index at which a checkpoint was possible
 	maxGap int // at which the leader makes the next one possible
@@ -76,7 +116,7 @@ func (q *checkpoints) init(c *Core, s Start) {
 	q.last = lastCheckpoint{index: s.Index, size: s.Size, conf: s.ConfState}
 	q.shortest = interval{bytes: minCheckpointBytes, changes: minCheckpointChanges}
 	q.maxGap = minCheckpointBytes
-	q.burden = burden{peak: s.Machine.Size(), logged: c.logBytesUpTo(s.Index)}
+	q.reclaimable = reclaimable{peak: s.Machine.Size(), logged: c.logBytesUpTo(s.Index)}
 }
 
 // SetCheckpointBytes sets how many bytes of log cause a checkpoint of a small state. A quarter of that is kept before a checkpoint.
@@ -84,11 +124,11 @@ func (q *checkpoints) init(c *Core, s Start) {
 func (c *Core) SetCheckpointBytes(n int) { c.checkpoints.shortest.bytes, c.retention.maxTail = n, n/4 }
 
 func (q *checkpoints) schedule() schedule {
-	s := schedule{since: q.since, shortest: q.shortest, size: q.last.size, requested: q.requested}
+	s := schedule{since: q.since, shortest: q.shortest, size: q.last.size, requested: q.urgency != whenDue}
 	s.replayed = q.c.applied <= q.c.replayEnd
 	s.live = q.c.machine.Size()
 	if q.pause == 0 { // or a checkpoint that has failed would be due again at once
-		s.burden = q.burden
+		s.reclaimable = q.reclaimable
 	}
 	s.lowDisk = q.c.retention.lowDisk()
 	counts := q.c.machine.Counts()
@@ -116,9 +156,18 @@ func (q *checkpoints) hurry() {
 	}
 }
 
+// giveUpIfOutdated ends the checkpoint in progress if a new member can't use it. One that is awaited goes on: it may free the disk or
+// replace a lost file, and the next one needs a quorum and room in the log. That next one is awaited, so it is never given up too.
+func (q *checkpoints) giveUpIfOutdated() {
+	lacks := func(id uint64) bool { return !inConf(q.current.Conf, id) }
+	if !q.current.Awaited.Load() && !q.c.retention.fillsDisk() && slices.ContainsFunc(q.c.snapshots.newcomers, lacks) {
+		q.current.Outdated.Store(true)
+	}
+}
+
 // request asks for a new checkpoint at the next possible index, at full speed. Only a leader can make an idle log reach that index.
 func (q *checkpoints) request() {
-	q.requested = true
+	q.urgency = max(q.urgency, requested)
 	if q.c.isLeader() {
 		q.c.pad()
 	}
@@ -128,19 +177,22 @@ func (q *checkpoints) request() {
 // whatever index the member has reached. Other members may be unable to check such a snapshot. Repeat the call until the need has ended.
 func (q *checkpoints) demand() {
 	q.hurry()
-	if !q.busy() && q.deadline == 0 && q.pause == 0 && !q.c.quarantine.halted() {
+	if !q.busy() && q.urgency != demanded && !q.paused() {
 		q.request()
-		q.deadline = q.c.cfg.ElectionTicks
+		q.urgency, q.deadline = demanded, q.c.cfg.ElectionTicks
 	}
 }
+
+// paused reports whether tick and demand must request no checkpoint now.
+func (q *checkpoints) paused() bool { return q.pause > 0 || q.c.quarantine.halted() }
 
 // applied counts an entry of n bytes, and begins a checkpoint if one is possible and due.
 func (q *checkpoints) applied(n int) {
 	c := q.c
 	q.since.bytes += n + EntryCost
 	q.gap += n
-	q.burden.logged += int64(n + EntryCost)
-	q.burden.peak = max(q.burden.peak, c.machine.Size())
+	q.reclaimable.logged += int64(n + EntryCost)
+	q.reclaimable.peak = max(q.reclaimable.peak, c.machine.Size())
 	if c.applied%CheckpointEvery != 0 {
 		return // other members can check a snapshot only at an index whose digest they remember
 	}
@@ -179,8 +231,8 @@ func (q *checkpoints) beginIfDue() {
 	q.current.Awaited.Store(p.awaited)
 	q.state = checkpointQueued
 	q.since = interval{}
-	q.requested, q.deadline = false, 0
-	q.before, q.burden = q.burden, burden{peak: c.machine.Size()}
+	q.urgency = whenDue
+	q.before, q.reclaimable = q.reclaimable, reclaimable{peak: c.machine.Size()}
 }
 
 // take returns the checkpoint to write, once the log has reached it on the disk: a start needs the log to continue from there.
@@ -201,17 +253,24 @@ func (c *Core) CheckpointDone(index uint64, size int64, err error) {
 	q := &c.checkpoints
 	conf := q.current.Conf // the members may have changed while the checkpoint was written
 	q.state, q.current = noCheckpoint, nil
-	q.cramped = false
+	if err != nil {
+		q.reclaimable = reclaimable{peak: max(q.reclaimable.peak, q.before.peak), logged: q.reclaimable.logged + q.before.logged}
+	}
+	if errors.Is(err, ErrOutdated) {
+		// The abandoned checkpoint has restarted the interval, so another one must follow even if the new member has left.
+		q.urgency = max(q.urgency, requested)
+		return
+	}
 	c.retention.surplus = false
 	if err != nil {
-		q.burden = burden{peak: max(q.burden.peak, q.before.peak), logged: q.burden.logged + q.before.logged}
+		q.retry = retryWhenDue
 		q.failures = min(q.failures+1, maxDoublings)
 		q.pause = c.cfg.ElectionTicks << q.failures
 		c.cfg.Raise(condition.CheckpointPostponed, "", err.Error())
 		return
 	}
 	c.cfg.Clear(condition.CheckpointPostponed, "")
-	q.failures = 0
+	q.retry, q.failures = noRetry, 0
 	again := index == q.last.index // it replaces a lost file
 	if err := c.log.CreateSnapshot(index, conf); err != nil && !again {
 		return // a snapshot from the leader has replaced it
@@ -219,7 +278,7 @@ func (c *Core) CheckpointDone(index uint64, size int64, err error) {
 	q.last = lastCheckpoint{index: index, size: size, conf: conf}
 	c.retention.compact(index)
 	if !c.retention.lowDisk() { // otherwise the rest of the log is needed, and another checkpoint wouldn't free it
-		q.burden.logged += c.logBytesUpTo(index)
+		q.reclaimable.logged += c.logBytesUpTo(index)
 	}
 }
 
@@ -229,7 +288,7 @@ func (q *checkpoints) replaced(by lastCheckpoint) {
 		q.state, q.current = noCheckpoint, nil // one that hasn't begun is dropped
 	}
 	q.last, q.since = by, interval{}
-	q.burden = burden{peak: q.c.machine.Size()}
+	q.reclaimable = reclaimable{peak: q.c.machine.Size()}
 }
 
 // tick brings about the checkpoints that the writes of clients wouldn't cause in time.
@@ -240,25 +299,29 @@ func (q *checkpoints) tick() {
 		q.gap = 0
 	}
 	q.pause = max(0, q.pause-1)
-	if q.deadline == 1 {
-		q.beginIfDue()
+	if q.urgency == demanded {
+		q.deadline--
+		if q.deadline == 0 {
+			q.urgency = requested
+			q.beginIfDue()
+		}
 	}
-	q.deadline = max(0, q.deadline-1)
 	if !q.busy() {
 		c.snapshots.retryNewcomers()
 	}
-	// A checkpoint that was postponed for lack of space follows when there is room, so that its condition ends in an idle cluster too.
-	if q.failures > 0 && !q.fits() {
-		q.cramped = true
-	}
-	if q.schedule().frees() || (q.cramped && q.fits()) {
+	p := q.schedule().onTick(tickFacts{
+		retry: q.retry, fits: q.fits(), busy: q.busy(), paused: q.paused(),
+		needed: len(c.snapshots.newcomers) > 0 || c.retention.fillsDisk(),
+	})
+	q.retry = p.retry
+	if p.demand {
 		q.demand()
 	}
-	switch {
-	case len(c.snapshots.newcomers) == 0 && !c.retention.fillsDisk(): // nothing needs a checkpoint
-	case q.busy():
+	if p.hurry {
+		q.giveUpIfOutdated()
 		q.hurry()
-	case q.pause == 0 && !c.quarantine.halted():
+	}
+	if p.request {
 		q.request()
 		q.pause = c.cfg.ElectionTicks
 	}

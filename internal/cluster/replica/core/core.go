@@ -52,9 +52,9 @@ type Config struct {
 	// OnMembers is called after a new membership or a new list of removed members was published. May be nil. It must not
 	// block.
 	OnMembers func()
-	// Awaited returns what a member that is up has to do before a change of the voters may rely on it, or "". The member supports
-	// the given state version. May be nil. It must not block.
-	Awaited func(id uint64, version uint32) string
+	// Awaited returns what a member that is up has to do before a change of the voters may rely on it, or "". May be nil. It must
+	// not block.
+	Awaited func(id uint64) string
 
 	CheckpointBytes int // size of the log that causes a checkpoint of a small state; 64 MiB by default
 
@@ -138,6 +138,8 @@ type Core struct {
 	history *watch.History
 	journal Journal // may be nil
 	fatal   error   // why the member must stop; nil if it needn't
+
+	suspended bool // see SetSuspended
 
 	// The leader as of the last call of noticeLeader.
 	lead    uint64

@@ -21,7 +21,7 @@
 //	}
 //
 // Inputs only change memory. Ready turns all of them into work at once, so a busy member has large batches without ever waiting
-// for one to fill. While [Core.Paused] is true, inputs must wait.
+// for one to fill. While [Core.Paused] is true, inputs must wait. While [Core.CutOff] is true, the driver drops frames.
 //
 // # One write
 //
@@ -41,6 +41,7 @@
 // # One keep-alive
 //
 //  1. KeepAlive keeps it in keepalives.pending. On each tick, the member reports all pending keep-alives with their ages.
+//     An urgent one, for which a grant waits, is reported and confirmed without a tick.
 //  2. The leader moves the sessions' deadlines in its tracker. Nothing goes into the log.
 //  3. The leader may have been deposed without knowing it, and its successor may be expiring these sessions. So it first
 //     begins a ReadIndex round, in which a majority confirms that it still leads.

@@ -39,10 +39,11 @@ const (
 	FrameConditions                           // the sender's conditions, as JSON
 	FrameHorizonRequest                       // asks how far back the journal reaches: question, path, recursive. Package member handles it too
 	FrameHorizon                              // question, whether there is a journal, zxid, time
-	FrameTurnRequest                          // FrameStopNotice with a question, for release 0.5: question. Package member handles it and the next three
-	FrameTurn                                 // question, whether the sender wants to stop too, why the receiver must wait
-	FrameStopNotice                           // question or 0, a turn.Notice
+	_                                         // was a question about the turn to stop, without a notice
+	_                                         // was its response
+	FrameStopNotice                           // question or 0, a turn.Notice. Package member handles this kind and the next
 	FrameStopReport                           // question, a turn.Report
+	FrameUrgentKeepAlives                     // like FrameKeepAlives, but the leader doesn't wait for a tick to confirm them
 )
 
 // Message is a frame for another member, or with FrameSnapshot the order to send it the current checkpoint.
@@ -60,7 +61,7 @@ type Message struct {
 func (c *Core) firstNumber() uint64 { return c.cfg.Boot << 40 }
 
 func (c *Core) send(to uint64, urgent bool, kind uint8, payload []byte) {
-	if !c.contacts.of(to).tooOld {
+	if !c.contacts.of(to).tooOld && !c.CutOff() {
 		c.out = append(c.out, Message{To: to, Urgent: urgent, Kind: kind, Payload: payload})
 	}
 }
@@ -120,8 +121,8 @@ func (c *Core) Step(from uint64, kind uint8, payload []byte) error {
 		return c.requests.forward.probeFrame(from, payload)
 	case FrameForwardAck:
 		return c.requests.forward.replyFrame(from, payload)
-	case FrameKeepAlives:
-		return c.keepalives.reportFrame(from, payload)
+	case FrameKeepAlives, FrameUrgentKeepAlives:
+		return c.keepalives.reportFrame(from, payload, kind == FrameUrgentKeepAlives)
 	case FrameKeepAlivesConfirmed:
 		return c.keepalives.confirmFrame(payload)
 	case FrameTimeLeft:

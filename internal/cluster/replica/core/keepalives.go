@@ -2,10 +2,13 @@ package core
 
 import (
 	"cmp"
+	"iter"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/op/wire"
 	"github.com/coord-kv/coord/session"
@@ -16,6 +19,7 @@ type KeepAlive struct {
 	Session op.SessionID
 	Age     time.Duration // time since it was received
 	Done    func(error)   // called when a leader has confirmed it, or with an error; may be nil
+	Urgent  bool          // a grant waits for it, so it doesn't wait for a tick
 
 	// Timeout is called after Done(nil) with the session's current timeout, as of the confirmation or later. This
 	// member's own state may still contain an older, longer timeout. May be nil.
@@ -27,7 +31,7 @@ type KeepAlive struct {
 
 // Limits for keep-alives and questions.
 const (
-	maxReports           = 256     // unconfirmed reports to the leader
+	maxReports           = 256     // unconfirmed reports of each kind to the leader
 	maxWaitingKeepAlives = 1 << 18 // waiting keep-alives, and also questions
 	expiryBatch          = 256     // sessions that expire after one ReadIndex round
 	askTicks             = 40      // ticks until a question to the leader fails
@@ -47,10 +51,14 @@ type keepalives struct {
 	tracker *session.Tracker // used on a leader
 
 	pending map[op.SessionID]pendingKeepAlives // unconfirmed keep-alives; they outlast a change of the leader
+	urgent  []op.SessionID                     // the sessions in pending that are to be reported at once
 	waiting int                                // the keep-alives in pending that have a callback
 	reports map[uint64][]keepAliveAt           // the keep-alives in each report to this leader, ordered by session
 	next    uint64                             // number of the last report or question
 	asks    map[uint64]*TimeLeft               // unanswered questions, by number
+
+	// The numbers of the latest reports. Urgent ones can be many, and must not push out those of the ticks on a slow network.
+	tickReports, urgentReports []uint64
 
 	follows map[op.SessionID][]*Follow // told of each change of the session, in the order of the log
 
@@ -75,6 +83,7 @@ type keepAliveAt struct {
 // keepaliveRound is what a leader does after a ReadIndex round.
 type keepaliveRound struct {
 	confirms []confirm
+	urgent   bool  // it doesn't wait for a tick
 	began    int64 // the tracker's tick when the round began
 }
 
@@ -124,6 +133,9 @@ func (c *Core) KeepAlive(k *KeepAlive) {
 	}
 	// It stays here until a leader confirms it or the session ends. keepalives.iterate reports it on each tick until then.
 	l.pending[k.Session] = p
+	if k.Urgent {
+		l.urgent = append(l.urgent, k.Session)
+	}
 }
 
 func (l *keepalives) finish(k *KeepAlive, err error) {
@@ -132,16 +144,20 @@ func (l *keepalives) finish(k *KeepAlive, err error) {
 	}
 }
 
-// iterate runs once in each tick, after all inputs that arrived before it. It reports the keep-alives, and advances the
-// tracker.
+// iterate reports urgent keep-alives. After a tick and all inputs that arrived before it, it reports all keep-alives, and advances
+// the tracker.
 func (l *keepalives) iterate() {
+	reachable := l.c.lead != 0 && (!l.c.isLeader() || l.c.leading) // a new leader has no tracker until it is leading
+	if len(l.urgent) > 0 && reachable {
+		l.report(slices.Values(l.urgent), true)
+	}
+	l.urgent = l.urgent[:0]
 	if !l.c.ticked {
 		return
 	}
-	// The report comes before the tracker's tick, so that a keep-alive that has arrived in time counts. A new leader has no
-	// tracker until it is leading.
-	if len(l.pending) > 0 && l.c.lead != 0 && (!l.c.isLeader() || l.c.leading) {
-		l.report()
+	// The report comes before the tracker's tick, so that a keep-alive that has arrived in time counts.
+	if len(l.pending) > 0 && reachable {
+		l.report(maps.Keys(l.pending), false)
 	}
 	// The tracker of a standby stands still, so every session has its full timeout at the opening.
 	if !l.c.leading || l.c.machine.IsStandby() || !l.countTick() {
@@ -166,24 +182,39 @@ func (l *keepalives) countTick() bool {
 	return true
 }
 
-func (l *keepalives) report() {
+func (l *keepalives) report(sessions iter.Seq[op.SessionID], urgent bool) {
 	l.next++
-	reported := make([]keepAliveAt, 0, len(l.pending))
-	for id, p := range l.pending {
-		reported = append(reported, keepAliveAt{id, p.at})
+	var reported []keepAliveAt
+	for id := range sessions {
+		if p, ok := l.pending[id]; ok {
+			reported = append(reported, keepAliveAt{id, p.at})
+		}
 	}
 	slices.SortFunc(reported, func(a, b keepAliveAt) int { return cmp.Compare(a.session, b.session) })
+	reported = slices.Compact(reported)
 	// The confirmation names only the report and its sessions. This says which keep-alives it covers: not those that arrive
 	// later.
 	l.reports[l.next] = reported
 	// Forgetting a report loses nothing, because its keep-alives are still pending.
-	delete(l.reports, l.next-maxReports)
+	recent := &l.tickReports
+	if urgent {
+		recent = &l.urgentReports
+	}
+	*recent = append(*recent, l.next)
+	if len(*recent) > maxReports {
+		delete(l.reports, (*recent)[0])
+		*recent = (*recent)[1:]
+	}
 	if l.c.isLeader() {
 		// The leader's own clients wait for a round like all others.
-		l.receive(l.c.cfg.Self, l.next, l.entries(reported))
+		l.receive(l.c.cfg.Self, l.next, l.entries(reported), urgent)
 		return
 	}
-	l.c.send(l.c.lead, true, FrameKeepAlives, appendReport(nil, l.next, l.entries(reported)))
+	kind := FrameKeepAlives
+	if urgent && l.c.machine.Level() >= stateversion.UrgentKeepAlives {
+		kind = FrameUrgentKeepAlives
+	}
+	l.c.send(l.c.lead, true, kind, appendReport(nil, l.next, l.entries(reported)))
 }
 
 // keepAliveEntry is a keep-alive in a report.
@@ -209,7 +240,7 @@ func appendReport(b []byte, report uint64, list []keepAliveEntry) []byte {
 	return b
 }
 
-func (l *keepalives) reportFrame(from uint64, payload []byte) error {
+func (l *keepalives) reportFrame(from uint64, payload []byte, urgent bool) error {
 	r := wire.NewReader(payload)
 	report := r.Uint()
 	var list []keepAliveEntry
@@ -217,7 +248,7 @@ func (l *keepalives) reportFrame(from uint64, payload []byte) error {
 		list = append(list, keepAliveEntry{op.SessionID(r.Uint()), r.Uint()})
 	}
 	if r.Err() == nil && l.c.leading {
-		l.receive(from, report, list)
+		l.receive(from, report, list, urgent)
 	}
 	return r.Err()
 }
@@ -225,7 +256,7 @@ func (l *keepalives) reportFrame(from uint64, payload []byte) error {
 // receive takes a report on a leader. Some keep-alives can't be confirmed: those of unknown sessions, of sessions whose
 // expiry is proposed, and of sessions with a recorded deadline. The sender reports the last kind again in the next
 // tick.
-func (l *keepalives) receive(from, report uint64, list []keepAliveEntry) {
+func (l *keepalives) receive(from, report uint64, list []keepAliveEntry, urgent bool) {
 	c := confirm{from, report, make([]op.SessionID, 0, len(list))}
 	for _, s := range list {
 		left, _ := l.tracker.Left(s.session)
@@ -246,6 +277,7 @@ func (l *keepalives) receive(from, report uint64, list []keepAliveEntry) {
 		// Not the round in progress, which began before the report arrived. reads.iterate begins the next one, and
 		// reads.confirmed calls endRound.
 		l.pendingRound.confirms = append(l.pendingRound.confirms, c)
+		l.pendingRound.urgent = l.pendingRound.urgent || urgent
 	}
 }
 
@@ -263,9 +295,10 @@ func (l *keepalives) ticks(ms uint64) uint32 {
 	return uint32(min(ms/uint64(l.c.cfg.Tick.Milliseconds()), 1<<31))
 }
 
-// wantRound reports whether a leader needs a ReadIndex round for keep-alives or expiries.
+// wantRound reports whether a leader needs a ReadIndex round now, for keep-alives or expiries.
 func (l *keepalives) wantRound() bool {
-	return len(l.pendingRound.confirms) > 0 || l.tracker.Overdue() > 0
+	waits := len(l.pendingRound.confirms) > 0 || l.tracker.Overdue() > 0
+	return l.pendingRound.urgent || (l.c.ticked && waits)
 }
 
 func (l *keepalives) beginRound() *keepaliveRound {

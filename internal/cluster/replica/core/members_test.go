@@ -264,28 +264,47 @@ func TestCheckpointHasTheConfigurationOfItsIndex(t *testing.T) {
 	}
 }
 
-// A new member needs a checkpoint that names it. Neither that one nor an earlier one in its way is written slowly.
-func TestNewMemberWaitsForNoPacedCheckpoint(t *testing.T) {
-	c := changing(t, 1)
-	c.writes(CheckpointEvery)
-	var slow *Checkpoint
-	c.slowCut = func(cut *Checkpoint) { slow = cut }
-	c.writes(CheckpointEvery)
-	c.ticks(3)
-	if slow.Awaited.Load() {
-		t.Error("an ordinary checkpoint is awaited, want it paced")
-	}
-	c.join("2", 2, op.AddLearner)
-	for _, which := range []string{"in the way", "for the new member"} {
+// A new member needs a checkpoint that names it, at full speed. An earlier one is finished only if something else waits for it.
+func TestNewMemberWaitsForOneCheckpoint(t *testing.T) {
+	for awaited, want := range map[bool]int{false: 1, true: 2} {
+		c := changing(t, 1)
+		c.writes(CheckpointEvery)
+		var slow *Checkpoint
+		c.slowCut = func(cut *Checkpoint) { slow = cut }
+		c.writes(CheckpointEvery)
 		c.ticks(3)
-		if !slow.Awaited.Load() {
-			t.Fatalf("the checkpoint %s is paced, want it awaited", which)
+		if slow.Awaited.Load() {
+			t.Error("an ordinary checkpoint is awaited, want it paced")
 		}
-		c.cut(1, slow)
+		if awaited {
+			c.cores[1].checkpoints.demand()
+		}
+		c.fact = func(_ uint64, l LogLevel, what string) {
+			if l == Warn {
+				t.Errorf("a member warns: %s", what)
+			}
+		}
+		c.join("2", 2, op.AddLearner)
+		written := 0
+		for c.ticks(3); slow != nil; c.ticks(3) {
+			cut := slow
+			slow = nil
+			switch {
+			case !cut.Awaited.Load():
+				t.Fatalf("the checkpoint at %d is paced, want it awaited", cut.Index)
+			case cut.Outdated.Load():
+				c.cores[1].CheckpointDone(cut.Index, 0, ErrOutdated)
+			default:
+				c.cut(1, cut)
+				written++
+			}
+		}
+		if written != want {
+			t.Errorf("the first checkpoint is awaited: %t; the new member has waited for %d, want %d", awaited, written, want)
+		}
+		c.ticks(DefaultElectionTicks)
+		c.agree()
 	}
-	c.slowCut = nil
-	c.ticks(DefaultElectionTicks)
-	c.agree()
 }
 
 // A member with a frozen state follows the configuration, and writes no checkpoint that mixes the two.

@@ -14,8 +14,9 @@ import (
 // memory, so members would fail together. Each one tells the others how many bytes of state it has memory for. When the state
 // reaches the lowest value of the connected members, writes are refused, except those that free memory.
 //
-// That value is Config.MaxData. But the size of the state is only a count. So while a member measures that its memory is used
-// up, its value is the size that the state had then, and it has no room for more whatever the reason is.
+// That value is Config.MaxData, less what the member's clients have borrowed. But the size of the state is only a count. So while a
+// member measures that its memory is used up, its value is the size that the state had then, and it has no room for more whatever
+// the reason is.
 type memory struct {
 	c      *Core
 	ticks  int             // until this member sends its value again
@@ -25,6 +26,7 @@ type memory struct {
 	raised *condition.Kind // by the last report; may be nil
 
 	use          MemoryUse
+	borrowed     int64  // see SetBorrowed
 	usedUp       bool   // own is below Config.MaxData because of use
 	holdsUpgrade string // the cause in the last report; "" if the version may rise
 }
@@ -37,6 +39,9 @@ type MemoryUse struct {
 
 // SetMemoryUse sets the latest measurement. It takes effect with the next tick.
 func (c *Core) SetMemoryUse(use MemoryUse) { c.memory.use = use }
+
+// SetBorrowed sets how many bytes of Config.MaxData the member's clients use. It takes effect with the next tick.
+func (c *Core) SetBorrowed(bytes int64) { c.memory.borrowed = bytes }
 
 // memoryTicks is the number of ticks between two such messages: a second by default.
 const memoryTicks = 20
@@ -73,7 +78,7 @@ func (m *memory) setOwn() {
 	m.usedUp = m.use.Pressure == budget.Full
 	switch {
 	case !m.usedUp:
-		m.own = m.c.cfg.MaxData
+		m.own = max(m.c.cfg.MaxData-m.borrowed, m.c.cfg.MaxData/8) // 0 would be no limit
 	case m.own == 0 || size < m.own: // it follows deletions, until a measurement shows that they have helped
 		m.own = size
 	}
@@ -136,11 +141,14 @@ func (m *memory) why() string {
 	}
 	switch {
 	case m.lowest != m.c.cfg.Self: // its frame has no reason
-		return fmt.Sprintf("the data takes %s, which is the memory limit of member %s (--max-data, or less while its memory is used up): "+
-			"make the data smaller, or raise the limit; writes then continue", size, name)
+		return fmt.Sprintf("the data takes %s, which is the memory limit of member %s (--max-data, or less while its memory is used up "+
+			"or its clients need a part): make the data smaller, or raise the limit; writes then continue", size, name)
 	case m.usedUp && m.own != m.c.cfg.MaxData:
 		return fmt.Sprintf("the memory of member %s is used up (%s in use, and the data counts as %s): make the data smaller, or add memory; writes then "+
 			"continue", name, phrase.Mebibytes(m.use.Bytes), size)
+	case m.borrowed > 0:
+		return fmt.Sprintf("the data takes %s, and the connections and watches at member %s take %s of its --max-data: make the data smaller, "+
+			"end some clients, or add memory; writes then continue", size, name, phrase.Mebibytes(m.borrowed))
 	}
 	return fmt.Sprintf("the data takes %s, which is the memory limit of member %s (--max-data): make the data smaller, or raise the limit; writes then "+
 		"continue", size, name)

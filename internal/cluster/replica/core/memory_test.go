@@ -41,6 +41,28 @@ func TestMeasuredMemory(t *testing.T) {
 	}
 }
 
+// TestBorrowedMemory: what the clients of one member have borrowed lowers max-data everywhere, until they give it back.
+func TestBorrowedMemory(t *testing.T) {
+	c := &cluster{t: t}
+	c.found(3, Config{MaxData: 100_000})
+	create := func(id uint64, path string, borrowed int64) *op.Error {
+		c.cores[3].SetBorrowed(borrowed)
+		c.ticks(2)
+		return c.do(id, &op.Create{Path: path, Data: make([]byte, 50_000)}).Err
+	}
+	if err := create(1, "/a", 40_000); err != nil {
+		t.Fatalf("data that fits beside the clients got %v", err)
+	}
+	for id, want := range map[uint64]string{1: "its clients need a part", 3: "connections and watches at member 3"} {
+		if err := create(id, "/b", 60_000); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("at n%d, more data got %v, want a refusal with %q", id, err, want)
+		}
+	}
+	if err := create(1, "/b", 0); err != nil {
+		t.Errorf("after the clients have gone, more data got %v", err)
+	}
+}
+
 // TestUpgradeDoesNotFill: the state version stays while its count would refuse writes, and a condition says so.
 func TestUpgradeDoesNotFill(t *testing.T) {
 	const old = stateversion.CountedMemory - 1

@@ -73,13 +73,13 @@ func (c *Core) Read(r *Read) {
 func (c *Core) InRound() bool { return c.reads.round != nil }
 
 // iterate begins a round if one is needed. For reads, it does so immediately. The same applies to a member that hasn't
-// caught up yet, which learns from the round how far it has to get. Keep-alives, expiries and the proof that the member
-// is current wait for a tick.
+// caught up yet, which learns from the round how far it has to get, and to urgent keep-alives. Other keep-alives, expiries
+// and the proof that the member is current wait for a tick.
 //
 // A new leader first has to apply an entry of its own term. Raft ensures this itself, except in a cluster with one
 // member: there, the commit index after a restart may be lower than that of acknowledged entries.
 func (q *reads) iterate() {
-	due := q.c.ticked && ((q.c.leading && q.c.keepalives.wantRound()) || q.wantsProof())
+	due := (q.c.leading && q.c.keepalives.wantRound()) || (q.c.ticked && q.wantsProof())
 	if q.round != nil || q.c.lead == 0 || q.c.reaper.holdsReads() || (len(q.waiting) == 0 && !due && (q.serving || q.fresh[0].start != 0)) {
 		return
 	}

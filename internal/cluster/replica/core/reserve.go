@@ -45,7 +45,10 @@ func (r *reserve) tick() {
 
 // beforeBatch and afterBatch count what a batch takes from the reserve or gives back, whichever member has admitted its requests.
 func (r *reserve) beforeBatch(b *op.Batch) {
-	adds := func(x *op.Request) bool { return r.c.machine.Demand(x).Purpose == room.Adds }
+	adds := func(x *op.Request) bool {
+		d := r.c.machine.Demand(x)
+		return d.Purpose == room.Adds && d.Grows
+	}
 	r.sizeBefore = 0
 	if r.limited() && !r.c.Replaying() && !slices.ContainsFunc(b.Requests, adds) {
 		r.sizeBefore = r.c.machine.Size()
@@ -66,7 +69,7 @@ func (r *reserve) admit(x *op.Request) *op.Error {
 	d := r.c.machine.Demand(x)
 	free := d.Purpose.Share(r.size()) - r.used
 	switch {
-	case d.Purpose == room.Adds:
+	case d.Purpose == room.Adds && (d.Grows || r.c.space.low()): // a value of the same size takes space in the log
 		return r.refusal(x, "")
 	case d.Purpose == room.Frees || !d.Grows:
 		return nil
@@ -74,7 +77,7 @@ func (r *reserve) admit(x *op.Request) *op.Error {
 		return r.refusal(x, fmt.Sprintf("Work in progress has also taken %s of the reserve of %s. ", phrase.Mebibytes(r.used), phrase.Mebibytes(r.size())))
 	case d.Purpose == room.Connects && r.opened(d)*d.Bytes >= free:
 		// As with all shares, a client may hold no more than is still free. One that leaks sessions then leaves some for the workers.
-		return r.refusal(x, fmt.Sprintf("This client has opened %s since then, which is its share of the reserve. ", phrase.Plural(int(r.opened(d)), "session")))
+		return r.refusal(x, fmt.Sprintf("This client has opened %s since then, which is the limit for one client. ", phrase.Plural(int(r.opened(d)), "session")))
 	}
 	return nil
 }

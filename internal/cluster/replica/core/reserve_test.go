@@ -89,6 +89,17 @@ func TestReserveHasShares(t *testing.T) {
 	}
 }
 
+// TestSameSizePassesMaxData: max-data refuses only what needs more memory.
+func TestSameSizePassesMaxData(t *testing.T) {
+	c, _ := fullCluster(t)
+	set := func(size int) *op.Error {
+		return c.do(1, &op.Set{Path: "/queues/q/items/99-0000000000", Data: make([]byte, size), If: op.Always}).Err
+	}
+	if same, longer := set(10_000), set(10_001); same != nil || longer == nil || longer.Code != op.NoSpace {
+		t.Errorf("a value of the same size got %v, and a longer one %v; want success and no_space", same, longer)
+	}
+}
+
 // TestLeakLeavesSessions: a client that opens sessions without end doesn't keep a worker from opening one.
 func TestLeakLeavesSessions(t *testing.T) {
 	c, _ := fullCluster(t)

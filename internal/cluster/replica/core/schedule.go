@@ -25,8 +25,8 @@ const EntryCost = 64
 // interval is a stretch of the log: its bytes, with EntryCost for each entry, and its changes of nodes.
 type interval struct{ bytes, changes int }
 
-// burden is what a new checkpoint would take off the disk, and off the next start.
-type burden struct {
+// reclaimable is what a new checkpoint would take off the disk, and off the next start.
+type reclaimable struct {
 	peak   int64 // largest size that the state has had since the last checkpoint; a start needs that much memory
 	logged int64 // bytes of log
 }
@@ -42,9 +42,9 @@ type schedule struct {
 	requested bool     // see checkpoints.request
 	replayed  bool     // the start has found all these changes in the log
 
-	burden  burden
-	live    int64 // size of the state
-	lowDisk bool  // less than Config.MinFreeSpace is free
+	reclaimable reclaimable
+	live        int64 // size of the state
+	lowDisk     bool  // less than Config.MinFreeSpace is free
 }
 
 // plan says whether a checkpoint is due, and at what pace it is written. Checkpoint explains the pace.
@@ -66,14 +66,41 @@ func (s schedule) plan() plan {
 	return plan{due: true, awaited: awaited, within: min(expected, longest.bytes)}
 }
 
+// tickFacts has what a tick needs to know besides the schedule.
+type tickFacts struct {
+	retry  retryState
+	fits   bool // the disk has room for a checkpoint
+	needed bool // a new member waits for one, or the log that is kept for other members fills the disk
+	busy   bool // one is in progress
+	paused bool // see checkpoints.paused
+}
+
+// tickPlan has the next retry state, and the methods of checkpoints that a tick calls.
+type tickPlan struct {
+	retry                  retryState
+	demand, hurry, request bool
+}
+
+// onTick decides about the checkpoints that the writes of clients wouldn't cause in time.
+func (s schedule) onTick(f tickFacts) tickPlan {
+	p := tickPlan{retry: f.retry}
+	if f.retry == retryWhenDue && !f.fits {
+		p.retry = retryWithRoom
+	}
+	p.demand = s.frees() || (f.retry == retryWithRoom && f.fits)
+	p.hurry = f.needed && f.busy
+	p.request = f.needed && !f.busy && !f.paused
+	return p
+}
+
 // frees reports whether a checkpoint would free enough to be written now, also if no client writes. The limits grow with the state, so
 // that the work stays in proportion to the gain.
 func (s schedule) frees() bool {
-	deleted, unit := s.burden.peak-s.live, int64(s.shortest.bytes)
+	deleted, unit := s.reclaimable.peak-s.live, int64(s.shortest.bytes)
 	if !s.lowDisk {
 		return deleted > max(unit/deletedPart, s.live/2)
 	}
-	return deleted > max(unit, s.live)/lowDeletedPart || s.burden.logged > max(unit/lowLoggedPart, 2*s.live)
+	return deleted > max(unit, s.live)/lowDeletedPart || s.reclaimable.logged > max(unit/lowLoggedPart, 2*s.live)
 }
 
 // shortensStart reports whether the replay has taken so long that the next start shouldn't repeat it. A member that has crashed may

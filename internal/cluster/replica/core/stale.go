@@ -38,6 +38,9 @@ func (c *Core) currentUntil() uint64 {
 
 // stale returns why this member can't serve current data, or nil. While the reason stays, it returns the same value.
 func (c *Core) stale() *op.Error {
+	if c.suspended && !c.OnlyVoter() {
+		return errSuspended
+	}
 	stalled := c.writes.stalled() && len(c.conf.GetVoters()) > 1
 	if c.missing() == nil && !stalled && c.now.Mono <= c.currentUntil() {
 		return nil

@@ -38,10 +38,11 @@ func (c *Core) Status() op.Status {
 	return s
 }
 
-// mayBeDeposed reports whether this leader has been paused by its disk for so long that the others elect another one. It
-// can't learn of that before the write ends.
+// mayBeDeposed reports whether this leader is cut off, or has been paused by its disk for so long that the others elect another one. It
+// can't learn of that meanwhile.
 func (c *Core) mayBeDeposed() bool {
-	return c.isLeader() && !c.OnlyVoter() && c.Paused() && c.writes.age() > millis(c.electionTimeout())
+	away := c.CutOff() || (c.Paused() && c.writes.age() > millis(c.electionTimeout()))
+	return c.isLeader() && !c.OnlyVoter() && away
 }
 
 // serves reports whether new clients should use this member, and why not. That excludes a stale member, and also one
@@ -52,8 +53,8 @@ func (c *Core) serves() (bool, string) {
 		return false, c.fatal.Error()
 	case c.membership.removed():
 		return false, "this member was removed from the cluster"
-	case c.writes.running.refused && c.Paused():
-		return false, "this member can't write to its data directory"
+	case c.suspended, c.writes.running.refused && c.Paused():
+		return false, errSuspended.Detail
 	case c.writes.stalled():
 		return false, "this member's disk has stalled"
 	case c.lead == 0 && c.truncatedLog.reason() != "":

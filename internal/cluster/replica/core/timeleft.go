@@ -50,7 +50,8 @@ func (c *Core) askAgain(n uint64, a *TimeLeft) {
 
 func (c *Core) timeLeft(id op.SessionID) (ms uint64, ok bool) {
 	ticks, ok := c.keepalives.tracker.Left(id)
-	return uint64(ticks) * uint64(c.cfg.Tick.Milliseconds()), ok
+	// A reported time must not be too long. The current tick may be almost over, and padded has added another.
+	return uint64(max(ticks-2, 0)) * uint64(c.cfg.Tick.Milliseconds()), ok
 }
 
 func (l *keepalives) timeLeftFrame(from uint64, payload []byte) error {

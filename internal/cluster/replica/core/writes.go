@@ -262,6 +262,10 @@ func (c *Core) Persisted() {
 	}
 	// The acknowledgements that waited for this write. The entries count towards a commit from here on.
 	for _, m := range p.messages {
+		if c.suspended {
+			w.next.messages = append(w.next.messages, m)
+			continue
+		}
 		// A barrier that came up meanwhile has changed Raft, but not the log that Raft reads. So Raft must not run before it.
 		w.route(m, false)
 	}

@@ -1,16 +1,17 @@
 package host
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
-	"github.com/coord-kv/coord/internal/base/atomicfile"
+	"github.com/coord-kv/coord/internal/cluster/zkmove"
 	"github.com/coord-kv/coord/internal/cluster/zkmove/plan"
 )
 
@@ -53,12 +54,18 @@ func (h *Host) Do(a plan.Action) error {
 	return fmt.Errorf("%s is no operation", a)
 }
 
+// await waits until a service serves. ZooKeeper's leader may never do so, but its followers show whether it has a quorum.
 func (h *Host) await(service string) error {
-	c := move("serves", service, h.ClientPort, "--wait", h.StartTime.String())
-	if h.TLSDir != "" {
-		c = append(c, "--zk-tls-dir", h.TLSDir)
+	for end := time.Now().Add(h.StartTime); ; time.Sleep(100 * time.Millisecond) {
+		s, err := zkmove.Ask(context.Background(), h.ClientPort, h.TLS)
+		switch {
+		case s.Name == service || (service == "zookeeper" && h.leads()):
+			return nil
+		case time.Now().After(end):
+			return fmt.Errorf("%s doesn't serve at %s after START_TIME: %w\nnext: read the log of %[1]s",
+				service, h.ClientPort, cmp.Or(err, errors.New(s.Name+" serves there")))
+		}
 	}
-	return c.quiet()
 }
 
 // opening returns the command coord zookeeper open.
@@ -74,10 +81,16 @@ func (h *Host) give(c command) error {
 	return err
 }
 
-// restore imports ZooKeeper's files. The plan says that they are current, so their fence is that of this move.
+// importing returns the command that writes ZooKeeper's files into a backup. The plan says that they are current, so their fence is
+// that of this move.
+func (h *Host) importing(backup string, flags ...string) command {
+	return slices.Concat(move("import", "--ignore-fence", h.ZooCfg, backup), flags, h.ImportFlags)
+}
+
+// restore gives the member ZooKeeper's data.
 func (h *Host) restore(flags ...string) error {
 	name := h.stamped(".backup")
-	if err := slices.Concat(move("import", "--ignore-fence", h.ZooCfg, name), flags, h.ImportFlags).quiet(); err != nil {
+	if err := h.importing(name, flags...).quiet(); err != nil {
 		return err
 	}
 	f, err := os.Open(name)
@@ -90,42 +103,6 @@ func (h *Host) restore(flags ...string) error {
 	}
 	_, err = as(coordUser, command{"coord", "restore", "-", "--config", h.CoordFile}).run(f, nil)
 	return err
-}
-
-func (h *Host) export(flags ...string) command {
-	return as(h.ZooUser, slices.Concat(move("export", "-", h.ZooCfg, "--replace"), flags, h.ExportFlags))
-}
-
-func (h *Host) Export() (int64, error) {
-	next := h.saved() + ".new"
-	defer os.Remove(next)
-	err := atomicfile.Write(next, 0o600, func(w io.Writer) error {
-		_, err := io.Copy(w, h.In)
-		return err
-	})
-	if err != nil {
-		return 0, err
-	}
-	f, err := os.Open(next)
-	if err != nil {
-		return 0, err
-	}
-	defer f.Close()
-	if err := h.show(h.export("--fence"), f); err != nil {
-		return 0, err
-	}
-	if err := os.Rename(next, h.saved()); err != nil {
-		return 0, err
-	}
-	_, c, err := h.zooKeeper()
-	return c.Last, err
-}
-
-func (h *Host) DropSaved() error {
-	if err := os.Remove(h.saved()); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
 }
 
 // retire moves the member's files to Work, which may be on another file system.

@@ -3,18 +3,21 @@ package host
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/internal/cluster/zkmove"
 )
 
 // Each check runs as the user that does the work later.
 
-// inTurn returns the first error.
-func inTurn(all ...func() error) error {
+// firstError calls the functions until one fails.
+func firstError(all ...func() error) error {
 	for _, f := range all {
 		if err := f(); err != nil {
 			return err
@@ -24,23 +27,50 @@ func inTurn(all ...func() error) error {
 }
 
 func (h *Host) checkMove() error {
-	return inTurn(h.checkOptions, h.createCoordDir, h.checkCoordStarts, h.checkZooKeeperStops, func() error {
-		return h.show(append(move("import", "--check", "--ignore-fence", h.ZooCfg, "--member-config", h.CoordFile), h.ImportFlags...), nil)
-	})
+	return firstError(h.checkOptions, h.createCoordDir, h.createWork, h.checkCoordStarts, h.checkZooKeeperStops, h.checkImport)
+}
+
+func (h *Host) checkImport() error {
+	if _, err := h.zooKeeperFiles(); err != nil { // a plain import chooses its server by them, once ZooKeeper has stopped
+		return err
+	}
+	return h.show(h.importing(h.stamped(".backup"), "--check", "--member-config", h.CoordFile), nil)
 }
 
 func (h *Host) checkStandby() error {
-	return inTurn(h.checkCoordStarts, h.checkZooKeeperStops, h.opening("--check", h.ZooCfg).quiet)
+	return firstError(h.checkCoordStarts, h.checkZooKeeperStops, h.opening("--check", h.ZooCfg).quiet)
 }
 
 func (h *Host) checkBack() error {
-	return inTurn(
+	return firstError(
 		func() error { return checkUsable(coordUnit) },
 		func() error { return checkAlone(coordUnit) },
 		func() error { return checkUsable(h.ZooUnit) },
 		h.checkLogins,
-		func() error { return h.show(h.export("--check"), h.In) },
+		h.checkExport,
+		h.checkRetire,
 	)
+}
+
+// checkRetire only warns, because ZooKeeper serves by the time that coord's files move.
+func (h *Host) checkRetire() error {
+	var need int64
+	filepath.WalkDir(h.CoordDir, func(_ string, e fs.DirEntry, err error) error {
+		if err != nil { // the member deletes files meanwhile
+			return nil
+		}
+		if info, err := e.Info(); err == nil {
+			need += info.Size()
+		}
+		return nil
+	})
+	free, total, err := vfs.OS().Free(h.Work)
+	_, own, _ := vfs.OS().Free(h.CoordDir)
+	if sameVolume := own == total; err == nil && !sameVolume && free < need {
+		fmt.Fprintf(&h.Text, "warning: WORK on %s has %s free, but the way back ends by moving coord's %s there\n",
+			h.Name, phrase.Mebibytes(free), phrase.Mebibytes(need))
+	}
+	return nil
 }
 
 func (h *Host) checkOptions() error {
@@ -71,11 +101,12 @@ func (h *Host) checkCoordStarts() error {
 
 // checkZooKeeperStops returns an error if stopping the unit would have no effect, or more than that.
 func (h *Host) checkZooKeeperStops() error {
-	if err := inTurn(func() error { return checkUsable(h.ZooUnit) }, func() error { return checkAlone(h.ZooUnit) }); err != nil {
+	if err := firstError(func() error { return checkUsable(h.ZooUnit) }, func() error { return checkAlone(h.ZooUnit) }); err != nil {
 		return err
 	}
 	exited, err := hasExited(h.ZooUnit)
-	if s, _ := zkmove.Ask(context.Background(), h.ClientPort, h.TLS); s.Name == "zookeeper" && (exited || !isActive(h.ZooUnit)) {
+	s, _ := zkmove.Ask(context.Background(), h.ClientPort, h.TLS)
+	if (s.Name == "zookeeper" || h.leads()) && (exited || !isActive(h.ZooUnit)) {
 		return fmt.Errorf("ZooKeeper serves, but the unit %s hasn't started it\n"+
 			"next: correct ZOO_UNIT in site.sh, or stop this server and start it with systemctl restart %[1]s", h.ZooUnit)
 	}

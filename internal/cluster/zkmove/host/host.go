@@ -61,11 +61,16 @@ const (
 	coordUser  = "coord"
 	coordUnit  = "coord"
 	followUnit = "coord-follow"
-
-	lockTime = 10 * time.Minute // as long as coord's unit may take to start
 )
 
 func (h *Host) work(name string) string { return filepath.Join(h.Work, name) }
+
+func (h *Host) createWork() error {
+	if err := vfs.OS().MkdirAll(h.Work); err != nil {
+		return fmt.Errorf("WORK in site.sh: %w", err)
+	}
+	return nil
+}
 
 // saved is the backup of the last export. The script of release 0.5 uses the same name.
 func (h *Host) saved() string { return h.work("exported.backup") }
@@ -75,9 +80,10 @@ func (h *Host) stamped(suffix string) string {
 	return h.work(fmt.Sprintf("%s-%d%s", time.Now().Format("20060102-150405"), os.Getpid(), suffix))
 }
 
-// Take takes a step, after those that have begun here.
+// Take takes a step, after those that have begun here. Neither has a time limit: a step that is cut short leaves more to repair than one
+// that finishes late, so move.sh only stops waiting for it.
 func (h *Host) Take(s plan.Step) error {
-	if s.Action.NeedsTurn() {
+	if s.Action.NeedsBallot() {
 		lock, err := h.lock()
 		if err != nil {
 			return err
@@ -88,16 +94,12 @@ func (h *Host) Take(s plan.Step) error {
 }
 
 func (h *Host) lock() (io.Closer, error) {
-	if err := vfs.OS().MkdirAll(h.Work); err != nil {
+	if err := h.createWork(); err != nil {
 		return nil, err
 	}
-	for end := time.Now().Add(lockTime); ; time.Sleep(20 * time.Millisecond) {
-		lock, err := vfs.OS().Lock(h.work("lock"))
-		switch {
-		case !errors.Is(err, vfs.ErrLocked):
+	for ; ; time.Sleep(20 * time.Millisecond) {
+		if lock, err := vfs.OS().Lock(h.work("lock")); !errors.Is(err, vfs.ErrLocked) {
 			return lock, err
-		case time.Now().After(end):
-			return nil, fmt.Errorf("an earlier step still runs after %s: find its process, coord zookeeper step", lockTime)
 		}
 	}
 }

@@ -23,17 +23,17 @@ func write(t *testing.T, name, text string) {
 
 func TestRecordRefusesOlderRuns(t *testing.T) {
 	site := Site{Work: filepath.Join(t.TempDir(), "work"), CoordDir: t.TempDir()}
-	standby := plan.Plan{Turn: 2, Side: plan.Standby}
+	standby := plan.Plan{Ballot: 2, Side: plan.Standby}
 	for _, c := range []struct {
 		step plan.Step
 		want error
 	}{
-		{plan.Step{Action: plan.Claim, Turn: 1}, nil},
-		{plan.Step{Action: plan.Claim, Turn: 1}, plan.ErrOutdated},
-		{plan.Step{Action: plan.Claim, Turn: 2}, nil},
-		{plan.Step{Action: plan.Assign, Turn: 1}, plan.ErrOutdated},
-		{plan.Step{Action: plan.Assign, Turn: 2, Plan: standby}, nil},
-		{plan.Step{Action: plan.Retire, Turn: 2}, plan.ErrOutdated},
+		{plan.Step{Action: plan.Prepare, Ballot: 1}, nil},
+		{plan.Step{Action: plan.Prepare, Ballot: 1}, plan.ErrOutdated},
+		{plan.Step{Action: plan.Prepare, Ballot: 2}, nil},
+		{plan.Step{Action: plan.Assign, Ballot: 1}, plan.ErrOutdated},
+		{plan.Step{Action: plan.Assign, Ballot: 2, Plan: standby}, nil},
+		{plan.Step{Action: plan.Retire, Ballot: 2}, plan.ErrOutdated},
 	} {
 		if err := (&Host{Site: site}).Take(c.step); !errors.Is(err, c.want) {
 			t.Errorf("Take(%+v): %v, want %v", c.step, err, c.want)
@@ -44,7 +44,7 @@ func TestRecordRefusesOlderRuns(t *testing.T) {
 		t.Errorf("Record: %+v, %v; want the plan %+v", r, err, standby)
 	}
 	write(t, h.work("record.json"), `{"turn":`)
-	if err := h.Take(plan.Step{Action: plan.Claim, Turn: 1}); err == nil || !strings.Contains(err.Error(), "damaged") {
+	if err := h.Take(plan.Step{Action: plan.Prepare, Ballot: 1}); err == nil || !strings.Contains(err.Error(), "damaged") {
 		t.Errorf("Take with a damaged record: %v, want an error that says so", err)
 	}
 }

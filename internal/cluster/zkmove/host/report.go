@@ -52,6 +52,7 @@ func (h *Host) Local() (r plan.Report, err error) {
 	runs := dirs.Runs
 	if voter, err := zkmove.ReadVoter(h.ZooCfg); err == nil { // again, the checks report the error
 		runs, r.Voters = voter.Runs, len(voter.Voters)
+		r.Leader = voter.Leads()
 	}
 	if r.ZooKeeper.Runs, err = runs(); err != nil {
 		return r, err
@@ -103,7 +104,7 @@ func (h *Host) Report(ctx context.Context) (plan.Report, error) {
 	r.Follower = r.ZooKeeper.Serves && s.Mode == "follower"
 
 	switch p := r.Record.Plan; {
-	case p.Turn == 0:
+	case p.Ballot == 0:
 	case p.Side == plan.ZooKeeper && r.ZooKeeper.Frozen():
 		r.ZooKeeper.Files, err = h.zooKeeperFiles()
 	case p.Side != plan.ZooKeeper && r.Coord.Frozen():
@@ -116,6 +117,12 @@ func (h *Host) Report(ctx context.Context) (plan.Report, error) {
 		fmt.Fprintf(&h.Text, "warning: the files on %s don't count: %v\n", h.Name, err)
 	}
 	return r, nil
+}
+
+// leads reports whether ZooKeeper's leader runs here.
+func (h *Host) leads() bool {
+	voter, err := zkmove.ReadVoter(h.ZooCfg)
+	return err == nil && voter.Leads() // the checks report the error
 }
 
 func (h *Host) zooKeeperFiles() (*zkmove.Extent, error) {

@@ -38,20 +38,21 @@ type Verdict struct {
 	down  string
 }
 
-func (d *decider) succeed(text string, next Command) {
-	d.out.End = &Verdict{OK: true, Advice: Advice{Why: text, Next: next}}
+// succeed ends the run. next may be empty.
+func (d *decider) succeed(text string, next Command) *Decision {
+	v := &Verdict{OK: true, Advice: Advice{Why: text, Next: next}}
 	if d.down != 0 && next == "" {
-		d.out.End.Or = "when " + d.names(d.down) + " is back, run: $0 " + string(d.settling())
+		v.Or = "when " + d.names(d.down) + " is back, run: $0 " + string(d.settling())
 	}
+	return &Decision{End: v}
 }
 
 // refuse ends the run, and leaves the servers as they are.
-func (d *decider) refuse(a Advice) {
+func (d *decider) refuse(a Advice) *Decision {
 	if d.down == 0 {
 		a.Repair &^= Reach
 	}
 	v := &Verdict{Advice: a, state: "nothing has changed", down: d.names(d.down)}
-	d.out.End = v
 	coord, zooKeeper := d.serving(Coord), d.serving(ZooKeeper)
 	switch {
 	case !d.Changed:
@@ -62,6 +63,7 @@ func (d *decider) refuse(a Advice) {
 	default:
 		v.state = "no server is known to serve, but start neither service by hand"
 	}
+	return &Decision{End: v}
 }
 
 // settling returns the command that lets the service of the plan serve on all servers.

@@ -33,6 +33,9 @@ func (s *state) repair(what Repair) {
 		if what&Reach != 0 && m.dead {
 			s.reboot(i)
 		}
+		if what&Reach != 0 && s.hung.on.Has(i) {
+			s.resume()
+		}
 		if what&(Mount|Fault) != 0 && m.unmounted { // the member's log says that its seat is taken
 			s.swapVolume(i)
 		}
@@ -125,8 +128,8 @@ func (s *state) follow(last Command) (lines []attempt) {
 
 func TestAdviceToTheEarlierOfTwoRuns(t *testing.T) {
 	for overtaken, want := range map[Action]string{
-		Claim:  "another run of move.sh has begun at the same time",
-		Assign: "another run of move.sh has taken over",
+		Prepare: "another run of move.sh has begun at the same time",
+		Assign:  "another run of move.sh has taken over",
 	} {
 		s := beginnings()["new"]
 		s.begin(0, MakeStandby, false)
@@ -149,5 +152,56 @@ func TestCheckBackDoesNotAdviseToGoBack(t *testing.T) {
 	s.complete(0)
 	if !s.ok || s.advice.Next != "" {
 		t.Errorf("check-back succeeds: %t, with %+v; want success without a next command", s.ok, s.advice)
+	}
+}
+
+// untilDue lets the first run go on until an action is due on a server.
+func (s *state) untilDue(a Action, i int) {
+	for r := &s.runs[0]; r.due().index() != i || r.stepOf(i).Action != a; s.finish() {
+		s.advance(0, r.due().index(), -1)
+	}
+}
+
+func TestWayBackLeavesAHungServerBehind(t *testing.T) {
+	s := beginnings()["old cut-over"]
+	s.begin(0, Back, false)
+	s.untilDue(StopCoord, 2)
+	s.hang(0, 2, 0)
+	s.finish()
+	s.complete(0)
+	if got := s.serving(ZooKeeper); !s.ok || got != everyone&^only(2) || s.advice.Or != "when c is back, run: $0 back" {
+		t.Fatalf("back succeeds: %t, with %+v, and ZooKeeper serves on %03b; want success on a and b, and advice for c", s.ok, s.advice, got)
+	}
+	s.resume()
+	if c := s.m[2]; c.coordRuns || !c.dir.fenced {
+		t.Fatalf("after the late end of its step, c is %+v; want a member that is stopped and fenced", c)
+	}
+	s.begin(0, Back, false)
+	s.complete(0)
+	if got := s.serving(ZooKeeper); !s.ok || got != everyone || s.wrong != "" {
+		t.Errorf("back succeeds again: %t, ZooKeeper serves on %03b, and the broken invariant is %q", s.ok, got, s.wrong)
+	}
+}
+
+func TestLeaderNeedNotServe(t *testing.T) {
+	for name, c := range map[string]struct {
+		serving, leader Set
+		ok              bool
+	}{
+		"the leader takes no clients": {0b011, 0b100, true},
+		"a follower doesn't serve":    {0b011, 0b001, false},
+		"the leader has no quorum":    {0, 0b100, false},
+	} {
+		p := Plan{Ballot: 1}
+		var reports []Report
+		for i := range size {
+			zooKeeper := Service{Runs: true, HasData: true, Serves: c.serving.Has(i)}
+			reports = append(reports, Report{Name: names[i], Known: true, Record: Record{Ballot: 1, Plan: p}, ZooKeeper: zooKeeper, Leader: c.leader.Has(i)})
+		}
+		run := Run{Command: Back, Ballot: 1}
+		run.Tried[StartZooKeeper], run.Tried[AwaitZooKeeper] = everyone, everyone
+		if end := Decide(run, reports).End; end == nil || end.OK != c.ok {
+			t.Errorf("%s: the run ends with %+v; want success: %t", name, end, c.ok)
+		}
 	}
 }

@@ -44,7 +44,7 @@ type Run struct {
 	Changed   bool // a step has gone beyond the records
 	Stopping  bool // the run has noticed its interruption
 
-	Turn    int // 0 until the run claims one
+	Ballot  int `json:"Turn"` // 0 until the run prepares one
 	Goal    goal
 	Failure Advice
 
@@ -73,24 +73,54 @@ type Decision struct {
 	where Set // the servers that Progress names
 }
 
+// decider has the rules. A rule returns the decision, or nil to go on with the next rule. Some rules also note something in the run
+// or the plan. cmp.Or evaluates all of its arguments, so those after the first must be rules that note nothing, such as do, agree
+// and refuse. firstOf is for the others.
 type decider struct {
 	Run
 	reports  []Report
 	up, down Set
 	stored   Plan // the newest one in the records
 	plan     Plan // as the files show it, or as this round changes it
-	out      Decision
+	warning  string
 }
 
 // Decide returns what a run does next, given the reports of all servers after its last round.
 func Decide(r Run, reports []Report) Decision {
 	d := &decider{Run: r, reports: reports}
 	d.absorb()
-	if !d.overtaken() && !d.lacksServers() && !d.halted() && !d.findPlan() {
-		d.pursue()
+	next := firstOf(d.yieldToLaterRun, d.requireServers, d.requireBallot, d.heedInterrupt, d.findPlan, d.pursue)
+	if next.End == nil {
+		d.note(next.Then)
 	}
-	d.out.Run, d.out.Ask = d.Run, d.up
-	return d.out
+	next.Run, next.Ask = d.Run, d.up
+	next.Warning = d.warning
+	return *next
+}
+
+// firstOf applies the rules until one decides.
+func firstOf(rules ...func() *Decision) *Decision {
+	for _, rule := range rules {
+		if next := rule(); next != nil {
+			return next
+		}
+	}
+	return nil
+}
+
+// note records the order of the next round in the run.
+func (d *decider) note(o Order) {
+	a := o.Step.Action
+	d.Last, d.LastOn = a, o.On
+	if a == Prepare {
+		d.Ballot = o.Step.Ballot
+	}
+	if a == Prepare || a == Assign {
+		d.Tried, d.Failed = [actions]Set{}, [actions]Set{}
+		return
+	}
+	d.Tried[a] |= o.On
+	d.Changed = d.Changed || a.NeedsBallot()
 }
 
 // absorb notes the results of the last round.
@@ -145,80 +175,73 @@ func (d *decider) isMajority(s Set) bool { return 2*s.count() > len(d.reports) }
 // succeeded returns where an action was tried and hasn't failed.
 func (d *decider) succeeded(a Action) Set { return d.Tried[a] &^ d.Failed[a] }
 
-// The methods that return a bool report whether they have made the decision.
-
-// lacksServers refuses unless the reports are of a majority of ZooKeeper's voters.
-func (d *decider) lacksServers() bool {
+// requireServers refuses unless the reports are of a majority of ZooKeeper's voters.
+func (d *decider) requireServers() *Decision {
 	if !d.isMajority(d.up) {
-		d.refuse(Advice{Why: "it needs a majority of SERVERS", Repair: Reach, Next: d.Command})
-		return true
+		return d.refuse(Advice{Why: "it needs a majority of SERVERS", Repair: Reach, Next: d.Command})
 	}
 	voters := d.reports[d.up.index()].Voters
-	if voters <= len(d.reports) || d.Turn != 0 || d.Checked {
-		return false
+	if voters <= len(d.reports) || d.Ballot != 0 || d.Checked {
+		return nil
 	}
 	// A move to coord needs all of SERVERS, so a voter that is lost for good has to be left out there.
 	lack := fmt.Sprintf("zoo.cfg has %d voters, but SERVERS only %d", voters, len(d.reports))
 	if d.Command == Back || d.Command == TryBack {
-		d.refuse(Advice{Why: lack, Repair: CorrectServers, Next: d.Command})
-		return true
+		return d.refuse(Advice{Why: lack, Repair: CorrectServers, Next: d.Command})
 	}
-	d.out.Warning = lack + "; the others are neither checked nor moved"
-	return false
+	d.warning = lack + "; the others are neither checked nor moved"
+	return nil
 }
 
-// overtaken ends a run that another one has replaced. It also looks at the broken servers, because a later turn is one reason why a
-// server doesn't write its record.
-func (d *decider) overtaken() bool {
-	if d.Turn == 0 || !slices.ContainsFunc(d.reports, func(r Report) bool { return r.Known && r.Record.Turn > d.Turn }) {
-		return false
+// yieldToLaterRun ends a run that another one has replaced. It also looks at the broken servers, because a higher ballot is one reason
+// why a server doesn't write its record.
+func (d *decider) yieldToLaterRun() *Decision {
+	if d.Ballot == 0 || !slices.ContainsFunc(d.reports, func(r Report) bool { return r.Known && r.Record.Ballot > d.Ballot }) {
+		return nil
 	}
-	d.refuse(Advice{Why: "another run of move.sh has taken over", Or: "follow the last line of that run"})
-	d.out.End.state = "this run takes no further step" // its reports may be old
-	return true
+	end := d.refuse(Advice{Why: "another run of move.sh has taken over", Or: "follow the last line of that run"})
+	end.End.state = "this run takes no further step" // its reports may be old
+	return end
 }
 
-// halted ends a run that got no turn, or that was interrupted before it changed anything.
-func (d *decider) halted() bool {
-	taken := d.where(func(r *Report) bool { return r.Record.Turn == d.Turn })
+// requireBallot ends a run whose ballot a server hasn't accepted.
+func (d *decider) requireBallot() *Decision {
+	taken := d.where(func(r *Report) bool { return r.Record.Ballot == d.Ballot })
 	switch {
-	case d.Failed[Claim]&taken != 0: // each run may have got the turn on some servers, so the other one may end too
-		d.refuse(Advice{Why: "another run of move.sh has begun at the same time", Repair: AwaitRun, Next: d.Command})
-	case d.Failed[Claim]&d.up != 0:
-		d.refuse(Advice{Why: "it couldn't begin on " + d.names(d.Failed[Claim]&d.up), Repair: Fault, Next: d.Command})
+	case d.Failed[Prepare]&taken != 0: // each run may have got the ballot on some servers, so the other one may end too
+		return d.refuse(Advice{Why: "another run of move.sh has begun at the same time", Repair: AwaitRun, Next: d.Command})
+	case d.Failed[Prepare]&d.up != 0:
+		return d.refuse(Advice{Why: "it couldn't begin on " + d.names(d.Failed[Prepare]&d.up), Repair: Fault, Next: d.Command})
+	}
+	return nil
+}
+
+// heedInterrupt ends a run that hasn't changed anything, and gives any other one the goal to let a service serve.
+func (d *decider) heedInterrupt() *Decision {
+	switch {
 	case d.Interrupted && !d.Changed:
-		d.refuse(Advice{Next: d.Command})
+		return d.refuse(Advice{Next: d.Command})
 	case d.Interrupted && !d.Stopping:
-		// The steps of the last round may still be under way. A new turn waits for those that have begun, and refuses the others.
+		// The steps of the last round may still be under way. A new ballot waits for those that have begun, and refuses the others.
 		d.Stopping = true
 		if d.Goal == asked {
 			d.Goal, d.Failure = stay, Advice{Next: d.Command}
 		}
-		d.claim()
-	default:
-		return false
+		return d.newBallot()
 	}
-	return true
-}
-
-func (d *decider) claim() {
-	for i := range d.up.all() {
-		d.Turn = max(d.Turn, d.reports[i].Record.Turn)
-	}
-	d.Turn++
-	d.order(Claim, d.up)
+	return nil
 }
 
 // findPlan sets the plan, or refuses if the servers don't show one.
-func (d *decider) findPlan() bool {
+func (d *decider) findPlan() *Decision {
 	for i := range d.up.all() {
 		if p := d.reports[i].Record.Plan; p.newer(d.stored) {
 			d.stored = p
 		}
 	}
 	d.plan = d.stored
-	if d.stored.Turn == 0 && d.infer() {
-		return true
+	if next := d.inferPlan(); next != nil {
+		return next
 	}
 	if d.plan.Side != ZooKeeper {
 		d.overlookEarlierMoves()
@@ -233,10 +256,9 @@ func (d *decider) findPlan() bool {
 		other = ZooKeeper
 	}
 	if d.isMajority(d.serving(other)) {
-		d.refuse(Advice{Why: other.String() + " serves, but not by a move that the servers have recorded", Repair: ForgetRecords, Next: d.Command})
-		return true
+		return d.refuse(Advice{Why: other.String() + " serves, but not by a move that the servers have recorded", Repair: ForgetRecords, Next: d.Command})
 	}
-	return false
+	return nil
 }
 
 // overlookEarlierMoves lets a data directory of an earlier move count as an empty one.
@@ -250,8 +272,11 @@ func (d *decider) overlookEarlierMoves() {
 	}
 }
 
-// infer finds the plan of servers that have none: they were never moved, or by hand, or by the script of release 0.5.
-func (d *decider) infer() bool {
+// inferPlan finds the plan of servers that have none: they were never moved, or by hand, or by the script of release 0.5.
+func (d *decider) inferPlan() *Decision {
+	if d.stored.Ballot != 0 {
+		return nil
+	}
 	data := d.holding(Coord)
 	saved := d.where(func(r *Report) bool { return r.Record.Export != 0 })
 	used := d.where(func(r *Report) bool { return r.Use != Unused })
@@ -271,87 +296,89 @@ func (d *decider) infer() bool {
 	case d.marked() != 0:
 		d.plan.Side = Standby
 	case serves && data != 0:
-		d.refuse(Advice{
+		return d.refuse(Advice{
 			Why: "ZooKeeper serves, but COORD_DIR has data on " + d.names(data), Repair: MoveAway, Next: d.Command,
 			Or: "or, if coord has served your clients, stop ZooKeeper, and run: $0 open",
 		})
-		return true
 	case serves:
 	case data != 0 || d.fenced(ZooKeeper) != 0:
 		d.plan.Side = Coord
 	case d.down != 0:
-		d.refuse(Advice{Why: "nothing serves, and it is unknown whether " + d.names(d.down) + " has data of coord", Repair: Reach, Next: d.Command})
-		return true
+		return d.refuse(Advice{Why: "nothing serves, and it is unknown whether " + d.names(d.down) + " has data of coord", Repair: Reach, Next: d.Command})
 	}
-	return false
+	return nil
 }
 
-func (d *decider) order(a Action, on Set) {
-	d.out.Then = Order{d.step(a), on}
-	d.Last, d.LastOn = a, on
-	if a == Claim || a == Assign {
-		d.Tried, d.Failed = [actions]Set{}, [actions]Set{}
-		return
-	}
-	d.Tried[a] |= on
-	d.Changed = d.Changed || a.NeedsTurn()
+func (d *decider) order(s Step, on Set) *Decision {
+	next := &Decision{Then: Order{s, on}, where: on}
 	runs := d.where(func(r *Report) bool { return r.Coord.Runs })
-	switch a { // the operator isn't told of a step that only makes sure
+	switch s.Action { // the operator isn't told of a step that only makes sure
 	case StopCoord:
-		on &= runs
+		next.where &= runs
 	case StartCoord, StartStandby:
-		on &^= runs
+		next.where &^= runs
 	case StartZooKeeper:
-		on &^= d.serving(ZooKeeper)
+		next.where &^= d.inQuorum()
 	}
-	d.out.where = on
+	return next
 }
 
 func (d *decider) step(a Action) Step {
-	if !a.NeedsTurn() {
+	if !a.NeedsBallot() {
 		return Step{Action: a}
 	}
-	return Step{a, d.Turn, d.plan}
+	return Step{a, d.Ballot, d.plan}
 }
 
-// agree gets a turn, and has all servers record the plan in that turn.
-func (d *decider) agree() bool {
-	switch {
-	case d.Turn == 0:
-		d.claim()
-	case d.plan.Turn != d.Turn:
-		d.plan.Turn, d.plan.Seq = d.Turn, 0
-		d.order(Assign, d.up)
-	case d.plan != d.stored:
-		d.plan.Seq++
-		d.order(Assign, d.up)
-	default:
-		return false
+// newBallot has the servers prepare a ballot above all that they know.
+func (d *decider) newBallot() *Decision {
+	s := d.step(Prepare)
+	for i := range d.up.all() {
+		s.Ballot = max(s.Ballot, d.reports[i].Record.Ballot)
 	}
-	return true
+	s.Ballot++
+	return d.order(s, d.up)
 }
 
-// change gives the data to another service. The reports that justify this must be from after the claim.
-func (d *decider) change(to Side) {
+// agree gets a ballot, and has all servers record the plan under that ballot.
+func (d *decider) agree() *Decision {
+	s := d.step(Assign)
+	switch {
+	case d.Ballot == 0:
+		return d.newBallot()
+	case d.plan.Ballot != d.Ballot:
+		s.Plan.Ballot, s.Plan.Seq = d.Ballot, 0
+	case d.plan != d.stored:
+		s.Plan.Seq++
+	default:
+		return nil
+	}
+	return d.order(s, d.up)
+}
+
+// change gives the data to another service. The reports that justify this must be from after the ballot was prepared.
+func (d *decider) change(to Side) *Decision {
 	d.plan.Side = to
-	d.agree()
+	return d.agree()
 }
 
 // do orders an action on those of the servers that haven't had it.
-func (d *decider) do(a Action, on Set) bool { return d.doAfter(Look, 0, a, on) }
+func (d *decider) do(a Action, on Set) *Decision { return d.doAfter(Look, 0, a, on) }
 
 // doAfter is like do, with another action before it in the same round.
-func (d *decider) doAfter(first Action, firstOn Set, a Action, on Set) bool {
+func (d *decider) doAfter(first Action, firstOn Set, a Action, on Set) *Decision {
 	on &^= d.Tried[a]
 	if on == 0 {
-		return false
+		return nil
 	}
-	if a.NeedsTurn() && d.agree() {
-		return true
+	if a.NeedsBallot() {
+		if next := d.agree(); next != nil {
+			return next
+		}
 	}
-	d.out.First = Order{d.step(first), firstOn}
-	d.order(a, on)
-	return true
+	next := d.order(d.step(a), on)
+	next.First = Order{d.step(first), firstOn}
+	return next
 }
 
 // newest returns the server whose frozen files have every acknowledged write of a service.

@@ -9,7 +9,7 @@ import (
 const (
 	command  = "command"
 	step     = "step"
-	recovery = "recovery" // a dead server boots, a volume comes back, or a late step arrives
+	recovery = "recovery" // a dead server boots, a volume comes back, a late step arrives, or a hung one finishes
 
 	secondRun      = "second-run"
 	interrupt      = "interrupt"
@@ -17,6 +17,7 @@ const (
 	lostConnection = "lost-connection"
 	failure        = "failure"   // of an operation of a step
 	powerCut       = "power-cut" // between two operations of a step
+	hang           = "hang"      // between two operations of a step, beyond its time limit
 	reboot         = "reboot"
 	death          = "death"
 	missingVolume  = "missing-volume"
@@ -28,7 +29,8 @@ const (
 
 var (
 	accidents = []string{
-		secondRun, interrupt, kill, lostConnection, failure, powerCut, reboot, death, missingVolume, otherOptions, brokenService, election, minority,
+		secondRun, interrupt, kill, lostConnection, failure, powerCut, hang, reboot, death, missingVolume, otherOptions, brokenService, election,
+		minority,
 	}
 	commands = []Command{MakeStandby, CutOver, PlainImport, Back} // open is like cut-over, and the checks change nothing
 )
@@ -126,7 +128,9 @@ func (s *state) recoveries(all []event) []event {
 		add := func(detail string, change func(*state)) {
 			all = append(all, event{kind: recovery, detail: detail, on: only(i), change: change})
 		}
-		if s.late[i] != (Step{}) {
+		if s.hung.on.Has(i) {
+			add("of a hung step", (*state).resume)
+		} else if s.late[i] != (Step{}) {
 			add("of a late step", func(n *state) { n.arrive(i) })
 		}
 		if s.m[i].dead {
@@ -165,6 +169,9 @@ func (s *state) accidentsOfRun(all []event, run int) []event {
 		for done := range trial.advance(run, i, -1) {
 			detail := fmt.Sprintf("after %d operations of %s", done, action)
 			add(failure, detail, func(n *state) { n.advance(run, i, done) })
+			if action.NeedsBallot() && s.hung.on == 0 { // any other step is as good as a lost connection
+				add(hang, detail, func(n *state) { n.hang(run, i, done) })
+			}
 			add(powerCut, detail, func(n *state) {
 				n.advance(run, i, done)
 				n.runs[run].seen[i] = seen{}
@@ -268,6 +275,9 @@ func (s *state) reboot(i int, services ...Side) {
 	m.zkRuns, m.coordRuns = false, false
 	m.follows, m.dead = false, false
 	s.late[i], s.input[i] = Step{}, data{}
+	if s.hung.on.Has(i) {
+		s.hung = hungStep{}
+	}
 	for _, service := range services {
 		if (service == Coord && (m.dir.at != 0 || m.everFenced)) || (service == ZooKeeper && !s.unfencedImport()) {
 			s.start(i, service)

@@ -31,10 +31,21 @@ type state struct {
 	runs   [2]runner
 	late   [size]Step // on its way to a server that the run has lost
 	input  [size]data
+	hung   hungStep
 	advice Advice // of the last line
 	ok     bool
 	hit    bool // there was an accident
 	limits
+}
+
+// hungStep is a step that has exceeded its time limit. The run has lost its server, but the step goes on at any later time. It keeps the
+// server's lock meanwhile. The server still reports to other runs.
+type hungStep struct {
+	on    Set // empty if there is none
+	step  Step
+	input data
+	at    string  // the next operation
+	then  machine // what the step has read before that
 }
 
 // limits say what may still happen.
@@ -54,7 +65,7 @@ const (
 )
 
 func (s *state) settleAll() {
-	s.settle(&s.runs[0].carried, &s.runs[1].carried, &s.input[0], &s.input[1], &s.input[2])
+	s.settle(&s.runs[0].carried, &s.runs[1].carried, &s.input[0], &s.input[1], &s.input[2], &s.hung.input)
 }
 
 func (s *state) begin(r int, c Command, minority bool) {
@@ -101,6 +112,11 @@ func (s *state) advance(run, i, failAfter int) (used int) {
 		r.lose(i)
 		return 0
 	}
+	if s.hung.on.Has(i) && r.stepOf(i).Action.NeedsBallot() { // it waits for the lock beyond its own limit
+		s.delay(run, i)
+		r.lose(i)
+		return 0
+	}
 	used, err := s.take(i, r.stepOf(i), &r.carried, failAfter)
 	if r.take != 0 {
 		r.take &^= only(i)
@@ -112,6 +128,29 @@ func (s *state) advance(run, i, failAfter int) (used int) {
 	r.report &^= only(i)
 	r.seen[i] = seen{s.m[i], s.sight(i), true, err != nil}
 	return used
+}
+
+// hang pauses the next step of a server after the given number of operations.
+func (s *state) hang(run, i, after int) {
+	r := &s.runs[run]
+	r.inRound = true
+	on := server{state: s, i: i, carried: &r.carried, left: after}
+	step := r.stepOf(i)
+	Take(step, &on)
+	if on.failed != "" {
+		s.hung = hungStep{only(i), step, r.carried, on.failed, s.m[i]}
+	}
+	if r.take != 0 { // the script drops the output of a job that is late
+		r.carried = data{}
+	}
+	r.lose(i)
+}
+
+// resume lets the hung step finish.
+func (s *state) resume() {
+	h := s.hung
+	Take(h.step, &server{state: s, i: h.on.index(), carried: &s.hung.input, left: -1, resumed: &h})
+	s.hung = hungStep{}
 }
 
 // decide ends the round of a run that has all reports.
@@ -157,37 +196,40 @@ func (s *state) finish() {
 func (s *state) delay(run, i int) bool {
 	r := &s.runs[run]
 	step := r.stepOf(i)
-	if !r.due().Has(i) || !step.Action.NeedsTurn() || s.m[i].dead || s.late[i] != (Step{}) {
+	if !r.due().Has(i) || !step.Action.NeedsBallot() || s.m[i].dead || s.late[i] != (Step{}) {
 		return false
 	}
 	s.late[i], s.input[i] = step, r.carried
 	return true
 }
 
-// normalize replaces turns and zxids by their ranks, so that there are only so many states.
+// normalize replaces ballots and zxids by their ranks, so that the number of states is finite.
 func (s *state) normalize() {
-	var zxidRoom [128]*int64
+	var zxidRoom [144]*int64
 	var ints [48]*int
-	zxids, turns := zxidRoom[:0], ints[:0]
-	plan := func(p *Plan) { zxids, turns = append(zxids, &p.Export, &p.Origin), append(turns, &p.Turn) }
+	zxids, ballots := zxidRoom[:0], ints[:0]
+	plan := func(p *Plan) { zxids, ballots = append(zxids, &p.Export, &p.Origin), append(ballots, &p.Ballot) }
 	step := func(x *Step) {
 		plan(&x.Plan)
-		turns = append(turns, &x.Turn)
+		ballots = append(ballots, &x.Ballot)
 	}
 	machine := func(m *machine) {
 		plan(&m.record.Plan)
-		turns = append(turns, &m.record.Turn)
+		ballots = append(ballots, &m.record.Ballot)
 		zxids = append(zxids, &m.record.Export, &m.zk.at, &m.saved.at, &m.dir.at, &m.dir.cluster, &m.hidden.at, &m.hidden.cluster)
 		zxids = append(zxids, &m.dir.origin, &m.hidden.origin)
 	}
 	for i := range size {
 		machine(&s.m[i])
-		if s.late[i].Turn < s.m[i].record.Turn { // it would be refused; the other order shows that
+		if s.late[i].Ballot < s.m[i].record.Ballot { // it would be refused; the other order shows that
 			s.late[i], s.input[i] = Step{}, data{}
 		}
 		step(&s.late[i])
 		zxids = append(zxids, &s.input[i].at)
 	}
+	step(&s.hung.step)
+	machine(&s.hung.then)
+	zxids = append(zxids, &s.hung.input.at)
 	if !s.runs[0].active {
 		s.runs[0], s.runs[1] = s.runs[1], runner{}
 	}
@@ -195,12 +237,12 @@ func (s *state) normalize() {
 		r := &s.runs[run]
 		step(&r.first.Step)
 		step(&r.then.Step)
-		zxids, turns = append(zxids, &r.carried.at), append(turns, &r.run.Turn)
+		zxids, ballots = append(zxids, &r.carried.at), append(ballots, &r.run.Ballot)
 		for i := range size {
 			machine(&r.seen[i].machine)
 		}
 	}
-	rank(turns, 1)
+	rank(ballots, 1)
 	rank(zxids, 2) // 1 stands for the files that an import of release 0.5 has left
 }
 

@@ -22,9 +22,9 @@ func (s Side) String() string { return [...]string{"ZooKeeper", "coord", "standb
 
 // Plan says how far the move has come.
 type Plan struct {
-	Turn int  `json:"turn"` // in which it was written; 0 if no run has written one
-	Seq  int  `json:"seq"`  // orders the plans of one turn
-	Side Side `json:"side"`
+	Ballot int  `json:"turn"` // under which it was written; 0 if no run has written one
+	Seq    int  `json:"seq"`  // orders the plans of one ballot
+	Side   Side `json:"side"`
 	// Export is the zxid of the last export. ZooKeeper's files with a lower one are from before coord had the data.
 	Export int64 `json:"export"`
 	// Origin identifies the import from which coord has its data. It is 0 if that is unknown.
@@ -34,13 +34,13 @@ type Plan struct {
 }
 
 func (p Plan) newer(than Plan) bool {
-	return cmp.Or(cmp.Compare(p.Turn, than.Turn), cmp.Compare(p.Seq, than.Seq)) > 0
+	return cmp.Or(cmp.Compare(p.Ballot, than.Ballot), cmp.Compare(p.Seq, than.Seq)) > 0
 }
 
 // Record is what a server stores. For a server without one, its files give Export and Moved.
 type Record struct {
-	Turn int  `json:"turn"` // the last one that a run has claimed
-	Plan Plan `json:"plan"`
+	Ballot int  `json:"turn"` // the highest one that a run has prepared
+	Plan   Plan `json:"plan"`
 	// Export is the zxid that an export of the saved backup has, or 0. The backup is for the servers that have missed the way back.
 	Export int64 `json:"export"`
 	// Moved says that coord's data directory belongs to a move. Other data isn't the script's to move away.
@@ -88,6 +88,7 @@ type Report struct {
 
 	ZooKeeper Service
 	Follower  bool  // ZooKeeper's role
+	Leader    bool  // the same; with leaderServes=no, it doesn't serve
 	Zxid      int64 // the highest one in the names of ZooKeeper's files
 	Use       Use
 	Voters    int // in zoo.cfg

@@ -9,7 +9,7 @@ import (
 type Action uint8
 
 const (
-	// These change nothing, and need no turn.
+	// These change nothing, and need no ballot.
 	Look Action = iota
 	CheckMove
 	CheckStandby
@@ -20,8 +20,8 @@ const (
 	AwaitQuorum // of coord, also in a standby
 	AwaitReady  // until ZooKeeper may be stopped
 
-	Claim
-	Assign
+	Prepare // a ballot: the server refuses the steps of lower ones from now on
+	Assign  // a plan; Paxos calls this accept
 
 	StopZooKeeper // and fence it
 	StopCoord     // and fence it
@@ -51,13 +51,13 @@ func (a Action) String() string { return actionNames[a] }
 // IsKnown reports whether this release has the action.
 func (a Action) IsKnown() bool { return a < actions }
 
-// NeedsTurn reports whether a step reads or changes what another run may change. A server takes one such step at a time.
-func (a Action) NeedsTurn() bool { return a >= Claim }
+// NeedsBallot reports whether a step reads or changes what another run may change. A server takes one such step at a time.
+func (a Action) NeedsBallot() bool { return a >= Prepare }
 
 // Step is what a server is to do.
 type Step struct {
 	Action Action
-	Turn   int
+	Ballot int  `json:"Turn"`
 	Plan   Plan // on which the step was decided, or which Assign writes
 }
 
@@ -89,20 +89,20 @@ type Server interface {
 // ErrOutdated is the error of a step that comes too late.
 var ErrOutdated = errors.New("another run of move.sh has taken over this server")
 
-// Take checks the precondition of a step, and takes it. If the step needs a turn, the caller must hold the server's lock. Take may be
+// Take checks the precondition of a step, and takes it. If the step needs a ballot, the caller must hold the server's lock. Take may be
 // cut short after any operation.
 func Take(s Step, on Server) error {
-	if !s.Action.NeedsTurn() {
+	if !s.Action.NeedsBallot() {
 		return on.Do(s.Action)
 	}
 	r, err := on.Record()
 	switch {
 	case err != nil:
 		return err
-	case s.Action == Claim && s.Turn > r.Turn:
-		r.Turn = s.Turn
+	case s.Action == Prepare && s.Ballot > r.Ballot:
+		r.Ballot = s.Ballot
 		return on.Save(r)
-	case s.Action == Claim || s.Turn != r.Turn:
+	case s.Action == Prepare || s.Ballot != r.Ballot:
 		return ErrOutdated
 	case s.Action == Assign:
 		r.Plan = s.Plan
@@ -149,6 +149,7 @@ func (t *taker) take(a Action) {
 		t.record.Moved = true
 		t.save()
 		t.do(a)
+		t.require("coord restore has left no data in COORD_DIR: it must be the data-dir of COORD_FILE", func(r *Report) bool { return r.Coord.HasData })
 	case GiveFiles:
 		t.require("coord isn't stopped", func(r *Report) bool { return r.Coord.Frozen() })
 		t.do(a)

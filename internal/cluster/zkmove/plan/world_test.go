@@ -283,15 +283,30 @@ type server struct {
 	carried *data
 	left    int // operations until one fails; negative if none does
 	used    int
+	failed  string    // the name of that operation
+	resumed *hungStep // until the step has come to the operation at which it hung
 }
 
 func (s *server) me() *machine { return &s.m[s.i] }
 
-// operation counts an operation, and fails if the step ends before it.
-func (s *server) operation(change func(m *machine) error) error {
+// read returns the machine as the step sees it.
+func (s *server) read() *machine {
+	if s.resumed != nil {
+		return &s.resumed.then
+	}
+	return s.me()
+}
+
+// operation counts an operation, and fails if the step ends before it. No step has two operations with one name.
+func (s *server) operation(name string, change func(m *machine) error) error {
+	if s.resumed != nil && s.resumed.at != name { // it was done before
+		return nil
+	}
+	s.resumed = nil
 	s.used++
 	s.left--
 	if s.left == -1 {
+		s.failed = name
 		return errFault
 	}
 	err := change(s.me())
@@ -299,21 +314,21 @@ func (s *server) operation(change func(m *machine) error) error {
 	return err
 }
 
-func (s *server) always(change func(m *machine)) error {
-	return s.operation(func(m *machine) error {
+func (s *server) always(name string, change func(m *machine)) error {
+	return s.operation(name, func(m *machine) error {
 		change(m)
 		return nil
 	})
 }
 
-func (s *server) Local() (Report, error) { return s.me().report(s.i, sight{}), nil }
+func (s *server) Local() (Report, error) { return s.read().report(s.i, sight{}), nil }
 
-func (s *server) Record() (Record, error) { return s.me().adopted(), nil }
+func (s *server) Record() (Record, error) { return s.read().adopted(), nil }
 
-func (s *server) Save(r Record) error { return s.always(func(m *machine) { m.record = r }) }
+func (s *server) Save(r Record) error { return s.always("save", func(m *machine) { m.record = r }) }
 
 func (s *server) Stop(service Side) error {
-	return s.always(func(m *machine) {
+	return s.always("stop", func(m *machine) {
 		if service == ZooKeeper {
 			m.zkRuns = false
 		} else {
@@ -331,10 +346,12 @@ func (w *world) start(i int, service Side) {
 	}
 }
 
-func (s *server) Start(service Side) error { return s.always(func(*machine) { s.start(s.i, service) }) }
+func (s *server) Start(service Side) error {
+	return s.always("start", func(*machine) { s.start(s.i, service) })
+}
 
-func (s *server) setFence(service Side, to bool) error {
-	return s.always(func(m *machine) {
+func (s *server) setFence(name string, service Side, to bool) error {
+	return s.always(name, func(m *machine) {
 		if service == ZooKeeper {
 			m.zkFenced = to
 		} else {
@@ -343,23 +360,23 @@ func (s *server) setFence(service Side, to bool) error {
 	})
 }
 
-func (s *server) Fence(service Side) error { return s.setFence(service, true) }
+func (s *server) Fence(service Side) error { return s.setFence("fence", service, true) }
 
-func (s *server) Unfence(service Side) error { return s.setFence(service, false) }
+func (s *server) Unfence(service Side) error { return s.setFence("unfence", service, false) }
 
 // Enable has no effect, because a reboot may start either service anyway.
 func (s *server) Enable(Side) error { return nil }
 
-func (s *server) Follow() error { return s.always(func(m *machine) { m.follows = true }) }
+func (s *server) Follow() error { return s.always("follow", func(m *machine) { m.follows = true }) }
 
 func (s *server) Enrol(origin int64) error {
-	return s.always(func(m *machine) { m.dir.origin, m.dir.joins = origin, true })
+	return s.always("enrol", func(m *machine) { m.dir.origin, m.dir.joins = origin, true })
 }
 
-func (s *server) DropSaved() error { return s.always(func(m *machine) { m.saved = data{} }) }
+func (s *server) DropSaved() error { return s.always("drop", func(m *machine) { m.saved = data{} }) }
 
 func (s *server) Export() (int64, error) {
-	err := s.operation(func(m *machine) error {
+	err := s.operation("export", func(m *machine) error {
 		if m.zkRuns || s.carried.at == 0 {
 			return errFault
 		}
@@ -381,7 +398,7 @@ func (s *server) Do(a Action) error {
 			return s.crashInOpening(s.left == 2)
 		}
 	}
-	return s.operation(func(m *machine) error {
+	return s.operation("do", func(m *machine) error {
 		if s.act(a, m) {
 			return nil
 		}
@@ -445,7 +462,7 @@ func (w *world) sight(i int) sight {
 }
 
 func (m *machine) adopted() Record {
-	if m.record.Turn != 0 {
+	if m.record.Ballot != 0 {
 		return m.record
 	}
 	return Record{Export: m.saved.at, Moved: m.dir.at != 0}
@@ -469,7 +486,7 @@ func (m *machine) report(i int, s sight) Report {
 		r.Members = names[i]
 	}
 	p := r.Record.Plan
-	stopped := p.Turn != 0 && p.Side != ZooKeeper && r.Coord.Frozen()
+	stopped := p.Ballot != 0 && p.Side != ZooKeeper && r.Coord.Frozen()
 	switch {
 	case m.dir.at == 0 || m.dir.opening || (!m.coordRuns && (!stopped || p.Side != Standby)):
 	case m.dir.ended:
@@ -487,7 +504,7 @@ func (m *machine) report(i int, s sight) Report {
 		}
 		r.Coord.Files = x
 	}
-	if p.Turn != 0 && p.Side == ZooKeeper && r.ZooKeeper.Frozen() {
+	if p.Ballot != 0 && p.Side == ZooKeeper && r.ZooKeeper.Frozen() {
 		r.ZooKeeper.Files = &zkmove.Extent{Name: r.Name, ID: uint64(i), Voters: voters, Needed: 2, Last: [2]uint64{uint64(m.zk.at)}}
 	}
 	return r

@@ -48,6 +48,17 @@ func (q *Query) Parse(raw string) (err error) {
 	return nil
 }
 
+// Without returns a text that identifies all parameters except the named ones, whether they have been read or not.
+func (q *Query) Without(names ...string) string {
+	var b []byte
+	for _, p := range q.params {
+		if !slices.Contains(names, p.name) {
+			b = strconv.AppendQuote(strconv.AppendQuote(b, p.name), p.value)
+		}
+	}
+	return string(b)
+}
+
 // maxParams limits the memory that a query takes beyond its own length.
 const maxParams = 10_000
 

@@ -52,8 +52,8 @@ function Details({ name = '' }) {
   const [leader] = election.holders.rows
   const confirm = (to = '') => ask({
     title: `Make ${to} the leader?`,
-    text: 'The current term ends. The leader and the candidates in between go to the end of the wait queue.',
-    button: 'Transfer', done: 'Leadership transferred', command: transfer(name, to),
+    text: 'The leader is asked to stop, and the new term begins after that. The candidates in between go to the end of the wait queue.',
+    button: 'Transfer', done: 'The leader was asked to stop', command: transfer(name, to),
   })
   return html`
     <${DetailsHead} name=${name} />

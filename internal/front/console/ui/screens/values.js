@@ -37,13 +37,15 @@ export function committing(path, value, comment = '') {
  * @type {(command: Command, path: string, etag?: string) => Promise<Answer<any>>}
  */
 export async function commit(command, path, etag) {
+  const app = await send({ url: nodeURL(path.replace(/\/[^/]*$/, '')) })
+  if (app.problem) return app
+  let whole = app.data.stat.etag // that of the configuration, unless a value was written without a commit
   for (let tries = 1; ; tries++) {
-    const app = await send({ url: nodeURL(path.replace(/\/[^/]*$/, '')) })
-    if (app.problem) return app
     const key = await send({ url: nodeURL(path) })
     if (key.problem && (etag || key.status !== 404)) return key
     if (key.data?.stat.etag !== etag) return etag ? failure(412, 'bad_version', `${path} has changed meanwhile`) : failure(409, 'node_exists', `${path} exists`)
-    const answer = await send({ ...command, if_match: `"${app.data.stat.etag}"` })
+    const answer = await send({ ...command, if_match: `"${whole}"` })
     if (answer.status !== 412 || tries === 5) return answer
+    whole = answer.problem?.current?.etag ?? whole
   }
 }

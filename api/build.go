@@ -1,0 +1,51 @@
+package api
+
+import (
+	"runtime"
+
+	"github.com/coord-kv/coord/internal/base/memory"
+	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/op"
+)
+
+// A response counts in the budget only when it is complete, and takes several times its size until then. So only a few large ones
+// are built at a time. A request waits for its turn once it has read much, and a small one never waits.
+
+// maxBuilds is at least two, so that one very long build doesn't stop all others. That is why builds don't use Frontend.CatchUp,
+// whose watches would wait too.
+func maxBuilds() int { return max(2, runtime.GOMAXPROCS(0)/2) }
+
+// weigh adds nodes to what the call has read for its response. With many, it waits for its turn to build, which it keeps until
+// endBuild. The call must not wait for anything else meanwhile.
+func (c *call) weigh(nodes int) error {
+	c.weight += nodes
+	if c.building || c.weight < frontend.ManyEvents {
+		return nil
+	}
+	select {
+	case c.s.builds <- struct{}{}:
+		c.building = true
+		memory.Admit()
+		return nil
+	case <-c.r.Context().Done():
+		return handler.ReadError(c.r.Context().Err())
+	}
+}
+
+// weighData is weigh for the values of a result, which take memory only once they are encoded.
+func (c *call) weighData(res *op.Result) error {
+	bytes := len(res.Data)
+	for i := range res.Nodes {
+		bytes += len(res.Nodes[i].Data)
+	}
+	return c.weigh(bytes / (frontend.LargeAnswer / frontend.ManyEvents))
+}
+
+// endBuild gives up the call's turn, if it has one.
+func (c *call) endBuild() {
+	if c.building {
+		c.building = false
+		<-c.s.builds
+	}
+}

@@ -1,0 +1,401 @@
+package api_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+)
+
+// Tests of the rules for everything that can be held, on a healthy cluster.
+
+// grantKind says how to acquire, renew and release one kind of grant.
+type grantKind struct {
+	acquire        string
+	renew, release string // methods
+	tokenless      string // the release of a program that ignores the URL; "" if there is none
+}
+
+var grantKinds = map[string]grantKind{
+	"lock":      {lock, "POST", "DELETE", "DELETE /v1/locks/x"},
+	"semaphore": {semaphore, "POST", "DELETE", "DELETE /v1/locks/x"},
+	"term":      {election, "POST", "DELETE", "DELETE /v1/elections/x"},
+	"member":    {joinGroup, "PUT", "DELETE", "DELETE /v1/groups/x/members/m"},
+	"instance":  {instance + address, "PUT", "DELETE", "DELETE /v1/services/x/instances/i"},
+	"run":       {"POST /v1/once/x?every=1ms", "PUT", "POST", "POST /v1/once/x/fail"},
+	"place":     {"POST /v1/barriers/x/enter?count=1", "PUT", "POST", "POST /v1/barriers/x/leave"},
+	"item":      {"POST /v1/queues/x/receive", "PUT", "POST", ""},
+}
+
+func forEachGrant(t *testing.T, test func(o *outage, k grantKind)) {
+	for name, k := range grantKinds {
+		inOutage(t, name, func(o *outage) {
+			o.want(201, nil, "POST /v1/queues/x/items data")
+			test(o, k)
+		})
+	}
+}
+
+// acquire waits until the period of an earlier run is over, and then acquires.
+func (o *outage) acquire(in *reply, k grantKind) *reply {
+	o.Helper()
+	o.pass(3 * time.Second)
+	return o.want(201, in, k.acquire)
+}
+
+// keyed sends a request without a body, always with the same idempotency key, and returns the status.
+func (o *outage) keyed(in *reply, request string) int {
+	method, target, _ := strings.Cut(request, " ")
+	r, _ := http.NewRequestWithContext(o.Context(), method, o.Endpoints()[o.bad]+target, nil)
+	r.Header = http.Header{"Coord-Session": {in.Session}, "Coord-Session-Secret": {in.Secret}, "Idempotency-Key": {"k"}}
+	resp, err := o.client.Do(r)
+	if err != nil {
+		o.Fatal(err)
+	}
+	defer resp.Body.Close()
+	io.Copy(io.Discard, resp.Body)
+	return resp.StatusCode
+}
+
+// TestURLsMeanOneGrant: the URLs of a grant that has ended neither confirm nor end the next one of the same session.
+func TestURLsMeanOneGrant(t *testing.T) {
+	forEachGrant(t, func(o *outage, k grantKind) {
+		s := o.session()
+		first := o.acquire(s, k)
+		o.want(200, s, k.renew+" "+first.Renew)
+		o.want(200, s, k.release+" "+first.Release)
+		o.want(409, s, k.renew+" "+first.Renew)
+		second := o.acquire(s, k)
+		o.want(409, s, k.renew+" "+first.Renew)
+		o.want(409, s, k.release+" "+first.Release)
+		o.want(200, s, k.renew+" "+second.Renew)
+	})
+}
+
+// TestKeyPinsRelease: a release without a token means the same grant whenever it is repeated with its key, also if that was none.
+func TestKeyPinsRelease(t *testing.T) {
+	for _, held := range []bool{true, false} {
+		forEachGrant(t, func(o *outage, k grantKind) {
+			if k.tokenless == "" {
+				return
+			}
+			member := strings.Contains(k.tokenless, "/groups/") || strings.Contains(k.tokenless, "/services/")
+			s, want := o.session(), 409
+			switch {
+			case held:
+				o.acquire(s, k)
+				want = 200
+			case member:
+				want = 404
+			}
+			if got := o.keyed(s, k.tokenless); got != want {
+				o.Fatalf("the first release got %d, want %d", got, want)
+			}
+			second := o.acquire(s, k)
+			if !member && !strings.Contains(k.tokenless, "/once/") {
+				want = 409
+			}
+			if got := o.keyed(s, k.tokenless); got != want {
+				o.Errorf("the repeated release got %d, want %d", got, want)
+			}
+			o.want(200, s, k.renew+" "+second.Renew)
+		})
+	}
+}
+
+// TestLeaseEndsWithLastGrant: a lease that was opened for a request outlasts that grant if it has another one.
+func TestLeaseEndsWithLastGrant(t *testing.T) {
+	forEachGrant(t, func(o *outage, k grantKind) {
+		if k.acquire == instance+address { // its lease stays in any case
+			return
+		}
+		first := o.acquire(nil, k)
+		other := o.want(201, first, "POST /v1/locks/other")
+		o.want(204, first, "POST /v1/queues/empty/receive")
+		o.want(200, first, k.release+" "+first.Release)
+		o.want(200, first, "POST "+other.Renew)
+		o.want(200, first, "DELETE "+other.Release)
+		o.want(404, nil, "GET /v1/sessions/"+first.Session)
+	})
+	for _, query := range []string{"", "&delay=5s"} {
+		inOutage(t, "hold"+query, func(o *outage) {
+			first, hangUp := o.stay(nil, lock+"?hold"+query)
+			other := o.want(201, first, "POST /v1/locks/other")
+			hangUp()
+			if query != "" {
+				o.want(409, nil, lock+"?wait=4s")
+			}
+			o.want(201, nil, lock+"?wait=2s")
+			o.want(200, first, "POST "+other.Renew)
+		})
+	}
+}
+
+func (o *outage) oldLease() *reply {
+	s := o.want(201, nil, `POST /v1/leases {"ttl":"15s"}`)
+	s.Session = fmt.Sprint(s.ID)
+	o.pass(11 * time.Second)
+	return s
+}
+
+// TestRetryWithKey: a client whose first response was lost can rely on the second.
+func TestRetryWithKey(t *testing.T) {
+	inOutage(t, "a registration renews its lease", func(o *outage) {
+		const instance = "/v1/services/x/instances/a"
+		o.key = "k"
+		for range 2 {
+			o.want(201, nil, "PUT "+instance+` {"address":"10.0.0.1","port":80,"ttl":"15s","secret":"AAAAAAAAAAAAAAAAAAAAAA"}`)
+			o.pass(12 * time.Second)
+		}
+		o.key = ""
+		o.want(200, nil, "GET "+instance)
+	})
+	inOutage(t, "the end of a run succeeds again", func(o *outage) {
+		s := o.session()
+		o.want(201, s, "POST /v1/once/x?every=1h")
+		o.key = "k"
+		o.want(200, s, "POST /v1/once/x/end")
+		o.want(200, s, "POST /v1/once/x/end")
+	})
+}
+
+// TestTimeCountsFromGrant: a grant lasts for the time that it reports, however old its lease is, and however long it has waited.
+func TestTimeCountsFromGrant(t *testing.T) {
+	forEachGrant(t, func(o *outage, k grantKind) {
+		s := o.oldLease()
+		g := o.want(201, s, k.acquire)
+		o.pass(14900 * time.Millisecond)
+		o.want(200, s, k.renew+" "+g.Renew)
+	})
+	inOutage(t, "after a wait", func(o *outage) {
+		o.want(201, nil, lock+"?ttl=4s")
+		g := o.want(201, nil, lock+"?ttl=24s&wait=1m")
+		o.pass(23900 * time.Millisecond)
+		o.want(200, g, "POST "+g.Renew)
+	})
+	inOutage(t, "short waits", func(o *outage) {
+		o.want(201, nil, lock+"?ttl=5m")
+		s := o.oldLease()
+		for range 10 {
+			o.want(409, s, lock+"?wait=4s")
+		}
+	})
+	inOutage(t, "a barrier's leave", func(o *outage) {
+		s := o.oldLease()
+		o.stay(o.session(), "POST /v1/barriers/x/enter?count=2")
+		g := o.want(201, s, "POST /v1/barriers/x/enter?count=2")
+		o.pass(13 * time.Second)
+		o.want(200, s, "POST "+g.Release+"&wait=30s")
+		o.want(200, nil, "GET /v1/sessions/"+s.Session)
+	})
+	inOutage(t, "a hold in a shortened lease", func(o *outage) {
+		s := o.session()
+		o.stay(s, lock+"?hold")
+		o.want(200, s, "PATCH /v1/leases/"+s.Session+` {"ttl":"4s"}`)
+		o.want(200, s, "PUT /v1/leases/"+s.Session+"/keepalive")
+		o.want(409, nil, lock+"?wait=30s")
+	})
+}
+
+// TestGrantNeedsNoTick: the keep-alive of a grant doesn't wait for the leader's tick. Only waiting passes virtual time.
+func TestGrantNeedsNoTick(t *testing.T) {
+	inOutage(t, "follower", func(o *outage) {
+		s := o.session()
+		o.good = o.bad
+		began := time.Now()
+		for i := range 20 {
+			o.want(201, s, fmt.Sprint(lock, i))
+		}
+		if waited := time.Since(began); waited >= 10*50*time.Millisecond {
+			o.Errorf("20 grants waited for %s", waited)
+		}
+	})
+}
+
+// TestAmbiguousRequest: a request without a token is refused if the session has two grants.
+func TestAmbiguousRequest(t *testing.T) {
+	inOutage(t, "semaphore", func(o *outage) {
+		s := o.session()
+		one := o.want(201, s, lock+"?limit=2&owner=1")
+		o.want(201, s, lock+"?limit=2&owner=2")
+		o.want(400, s, "DELETE /v1/locks/x")
+		o.want(400, s, "POST /v1/locks/x/renew")
+		o.want(200, s, "DELETE "+one.Release)
+		o.want(200, s, "DELETE /v1/locks/x")
+	})
+}
+
+// TestHolderWithoutRights: a holder can give up what it has, although it may no longer write there, or even read.
+func TestHolderWithoutRights(t *testing.T) {
+	dirs := []string{"locks", "elections", "groups", "services", "once", "queues"}
+	for _, perms := range []string{"r", "a"} {
+		forEachGrant(t, func(o *outage, k grantKind) {
+			if strings.Contains(k.acquire, "barriers") {
+				return
+			}
+			s := o.session()
+			g := o.acquire(s, k)
+			for _, dir := range dirs {
+				if strings.Contains(k.acquire, dir) {
+					o.want(200, nil, "PUT /v1/nodes/"+dir+`/x?acl {"acl":[{"scheme":"world","id":"anyone","perms":"`+perms+`"}]}`)
+				}
+			}
+			want := 200
+			if strings.Contains(k.acquire, "once") { // the result isn't recorded
+				want = 403
+			}
+			o.want(want, s, k.release+" "+g.Release)
+			o.wantNodes(s, false)
+		})
+	}
+}
+
+// TestHandover: after a transfer, the next term begins when the old leader has stopped.
+func TestHandover(t *testing.T) {
+	transfer := func(o *outage) (next *reply) {
+		next, _ = o.stay(nil, election+"?candidate=next&wait=5m&ttl=5m")
+		o.want(200, nil, election+"/transfer?to=next")
+		o.pass(10 * time.Second)
+		if next.status != 0 {
+			o.Fatalf("the next leader got %d before the old one had stopped", next.status)
+		}
+		return next
+	}
+	elected := func(o *outage, next *reply, after time.Duration) {
+		o.pass(after)
+		if next.status != 201 {
+			o.Fatalf("the next leader got %d", next.status)
+		}
+	}
+	inOutage(t, "it resigns", func(o *outage) {
+		s := o.session()
+		old := o.want(201, s, election)
+		next := transfer(o)
+		o.want(409, s, "POST "+old.Renew)
+		o.want(200, s, "DELETE "+old.Release)
+		elected(o, next, time.Second)
+	})
+	inOutage(t, "it closes its connection", func(o *outage) {
+		_, hangUp := o.stay(nil, election+"?hold")
+		next := transfer(o)
+		hangUp()
+		elected(o, next, time.Second)
+	})
+	inOutage(t, "it hangs", func(o *outage) {
+		o.stay(nil, election+"?hold")
+		next := transfer(o)
+		o.want(200, nil, election+"/transfer?to=next") // a repetition doesn't prolong the grace period
+		elected(o, next, 8*time.Second)
+	})
+	inOutage(t, "its lease was lengthened", func(o *outage) {
+		old := o.want(201, nil, election+"?ttl=20s")
+		o.want(200, old, "PATCH /v1/leases/"+old.Session+` {"ttl":"5m"}`)
+		if got := o.want(200, old, "POST "+old.Renew).ExpiresIn; got != "20s" {
+			o.Errorf("the renewal promises %v, want the grace period of 20s", got)
+		}
+	})
+	inOutage(t, "its lease was shortened", func(o *outage) {
+		old, _ := o.stay(nil, election+"?hold&ttl=1m")
+		o.want(200, old, "PATCH /v1/leases/"+old.Session+` {"ttl":"10s"}`)
+		o.pass(time.Minute)
+		next := transfer(o)
+		o.pass(40 * time.Second)
+		if next.status != 0 {
+			o.Fatalf("the next leader got %d within the grace period", next.status)
+		}
+		elected(o, next, 13*time.Second)
+	})
+	inOutage(t, "it hangs, and the next one withdraws", func(o *outage) {
+		o.stay(nil, election+"?hold")
+		_, withdraw := o.stay(nil, election+"?candidate=next&wait=5m")
+		o.want(200, nil, election+"/transfer?to=next")
+		withdraw()
+		o.pass(18 * time.Second)
+		if leader := o.want(200, nil, "GET /v1/elections/x").Leader; len(leader) > len("null") {
+			o.Errorf("the leader is still %s", leader)
+		}
+	})
+	inOutage(t, "it hangs in the session of the next one", func(o *outage) {
+		old, _ := o.stay(nil, election+"?hold")
+		next, _ := o.stay(old, election+"?candidate=next&wait=5m")
+		o.want(200, nil, election+"/transfer?to=next")
+		elected(o, next, 18*time.Second)
+	})
+}
+
+// TestWriteEndsTerm: a write to the directory of an election tells the leader, and lets the next one in.
+func TestWriteEndsTerm(t *testing.T) {
+	inOutage(t, "set", func(o *outage) {
+		ws, _ := o.dial(o.good, `{"ttl":"1m"}`)
+		ws.ask(`{"id":2,"op":"campaign","name":"x"}`)
+		next, _ := o.stay(nil, election)
+		o.want(200, nil, "PUT /v1/nodes/elections/x mistake")
+		o.pass(time.Second)
+		if told := <-ws.replies; told.Election == nil || next.status != 201 {
+			o.Errorf("the leader got %+v, and the next candidate %d", told, next.status)
+		}
+	})
+}
+
+// TestResumeFindsOwnGrant: after a reconnect, each request gets the grant that it means, or none.
+func TestResumeFindsOwnGrant(t *testing.T) {
+	inOutage(t, "readers and a writer", func(o *outage) {
+		const read = `{"id":2,"op":"lock","name":"x","shared":true%s}`
+		o.want(201, nil, lock+"?shared&ttl=5m")
+		ws, s := o.dial(o.bad, `{"ttl":"1m"}`)
+		one, two := ws.ask(fmt.Sprintf(read, "")).OK, ws.ask(fmt.Sprintf(read, "")).OK
+		ws.Close()
+		ws = o.resume(s)
+		if got := ws.ask(`{"id":3,"op":"lock","name":"x","wait":"0s"}`); got.OK != nil {
+			o.Errorf("a writer got the token %s beside readers", got.OK.Token)
+		}
+		if got := ws.ask(fmt.Sprintf(read, `,"token":"1"`)); got.OK != nil {
+			o.Errorf("the request for a grant that has ended got the token %s", got.OK.Token)
+		}
+		if got := ws.ask(fmt.Sprintf(read, `,"token":"`+two.Token+`"`)).OK; got == nil || got.Token != two.Token {
+			o.Errorf("the request for the token %s got %+v", two.Token, got)
+		}
+		if got := ws.ask(fmt.Sprintf(read, "")).OK; got == nil || got.Token != one.Token {
+			o.Errorf("the request for the token %s got %+v", one.Token, got)
+		}
+	})
+}
+
+// TestInstanceOnSocket: a client is told once that its instance was removed, and not if it has removed the instance itself.
+func TestInstanceOnSocket(t *testing.T) {
+	inOutage(t, "removed", func(o *outage) {
+		register := func(ws *socket, id any) *reply {
+			return ws.ask(fmt.Sprintf(`{"id":2,"op":"register","service":"x","instance":"%v","address":"10.0.0.1","port":1}`, id)).OK
+		}
+		ws, _ := o.dial(o.good, `{"ttl":"1m"}`)
+		for i := range 300 { // more than the limit of lock requests
+			if register(ws, i) == nil {
+				o.Fatalf("instance %d was refused", i)
+			}
+		}
+		ws.ask(`{"id":3,"op":"deregister","service":"x","instance":"0"}`)
+		token := register(ws, 1).Token
+		o.want(200, nil, "DELETE /v1/services/x/instances/1")
+		o.pass(time.Second)
+		var lost struct{ Instance, Token, Lost string }
+		if len(ws.replies) != 1 {
+			o.Fatalf("%d messages, want one", len(ws.replies))
+		}
+		json.Unmarshal((<-ws.replies).Service, &lost)
+		if lost.Instance != "1" || lost.Token != token || lost.Lost != "broken" {
+			o.Errorf("got %+v, want the loss of instance 1 with the token %s", lost, token)
+		}
+	})
+}
+
+// TestElectionErrorHasNoLeader: a client that reads the field leader must not get the name of a member.
+func TestElectionErrorHasNoLeader(t *testing.T) {
+	inOutage(t, "no election", func(o *outage) {
+		if leader := o.want(404, nil, "GET /v1/elections/x").Leader; leader != nil {
+			o.Errorf("the error has the leader %s", leader)
+		}
+	})
+}

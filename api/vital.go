@@ -1,0 +1,66 @@
+package api
+
+import (
+	"slices"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/front/frontend"
+)
+
+// Vital requests get through at the limits on connections, requests and bodies: probes, keep-alives, releases, and the operator's
+// requests about members, limits and access.
+// Refusing them would restart members, end sessions, and keep the overload from ending.
+
+// isVital reports whether the requests of a route are vital.
+func isVital(rt *route) bool {
+	others := []*spec.Info{
+		spec.BreakLock.Info, spec.LeaveGroup.Info, spec.DeregisterInstance.Info, spec.UpdateInstance.Info,
+		spec.AckItem.Info, spec.ReturnItem.Info, spec.ReleaseItem.Info, spec.FailItem.Info,
+		spec.ShowMetrics.Info, spec.ShowVersion.Info, spec.ShowLog.Info, spec.WhoAmI.Info,
+		spec.ListSessions.Info, spec.ListLeases.Info,
+	}
+	families := []string{"health", "cluster", "limits", "set_limits", "access"}
+	return rt.unthrottled || slices.Contains(families, rt.name) || slices.Contains(others, rt.spec)
+}
+
+// refusalKey is the key of frontend.Conn.Refusal in a connection's context.
+type refusalKey struct{}
+
+// checkPlace ends a connection that has only a spare place, and refuses its request unless that is vital.
+func (c *call) checkPlace() error {
+	refusal, spare := c.r.Context().Value(refusalKey{}).(error)
+	if !spare {
+		return nil
+	}
+	c.setHeader("Connection", "close")
+	if c.checksHealth() || (c.route != nil && c.route.vital) {
+		return nil
+	}
+	return refusal
+}
+
+// count counts the request until releaseMemory is called.
+func (c *call) count() (err error) {
+	c.counted, err = c.takeOne(c.s.frontend.Requests)
+	return err
+}
+
+// takeOne counts the request in a pool, or in that of vital requests if the first is full. It returns the pool that it has used.
+func (c *call) takeOne(pool *frontend.Pool) (*frontend.Pool, error) {
+	client := c.who.Client
+	if pool.TryTake(client, 1) {
+		return pool, nil
+	}
+	if c.route.vital || client == frontend.Operator().Client {
+		pool = c.s.frontend.Vital
+	}
+	if err := pool.Take(client, 1); err != nil {
+		return nil, err
+	}
+	return pool, nil
+}
+
+// hasFreeBody reports whether the body of the request is left out of the pool Bodies.
+func (c *call) hasFreeBody() bool {
+	return c.route.vital && c.r.ContentLength > 0 && c.r.ContentLength <= shortBody
+}

@@ -1,0 +1,260 @@
+package lock
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/attempt"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/watch"
+)
+
+// A transfer of the leadership.
+//
+// Deleting the leader's node would start the successor while the leader is still stopping. So a transfer only asks the leader to
+// resign, by a write to its node. The node stays first, and the term valid, until one of three things happens:
+//
+//   - The leader resigns.
+//   - Its session ends.
+//   - Its grace period is over. The candidate behind it then deletes the node.
+//
+// The timer of the grace period is a TTL node, so the candidates need no clock, and the transfer needn't wait. It also names the
+// successor, which doesn't yield to a higher priority. It has the name of a minimum hold, which other libraries and the limits
+// already allow for, and expires by itself.
+//
+// Candidates of releases up to 0.6 neither resign when asked nor delete a leader's node. If the leader or the successor is one of
+// them, the transfer deletes that node at once.
+
+// minGrace is the shortest grace period.
+const minGrace = op.DefaultSessionTimeout
+
+// ErrHandover is the cause of a not_holder if a transfer has asked the leader to resign.
+var ErrHandover = errors.New("the leadership is being transferred")
+
+// handover is the data of the timer.
+type handover struct {
+	Token op.Zxid `json:"token,omitempty"` // the term that is to end; 0 if there was no leader
+	Next  string  `json:"next"`            // name of the successor's node
+	By    string  `json:"by,omitempty"`
+}
+
+// Transfer makes the candidate with this id the next leader, whatever its priority. One transaction asks the leader to resign, and
+// deletes the nodes of the candidates between the two. Those that still campaign enter the wait queue again at its end. by is
+// recorded as the one who did it. The error is not_leader_candidate if there is no such candidate, and mixed_dialect if there are
+// candidates of another client library.
+func Transfer(ctx context.Context, c recipe.Conn, name, to, by string) error {
+	dir, err := recipe.Dir(recipe.ElectionsDir, name)
+	if err != nil {
+		return err
+	}
+	txn, refusal := planTransfer(ctx, c, name, to, by)
+	switch e, _ := errors.AsType[*op.Error](refusal); {
+	case refusal == nil && len(txn.Then) == 0 && !attempt.Repeats(c):
+		return nil
+	case refusal != nil && (e == nil || !slices.Contains([]op.Code{op.NoLock, op.NotLeaderCandidate, op.MixedDialect}, e.Code)):
+		return refusal
+	}
+	_, err = attempt.Once(ctx, c, txn, refusal, noCandidate(dir, "the first request with this key was refused"))
+	if changed(err) {
+		return noCandidate(dir, "the candidates have changed in the meantime; try again")
+	}
+	return err
+}
+
+func noCandidate(dir, detail string) error {
+	return &op.Error{Code: op.NotLeaderCandidate, Outcome: op.Decided, Path: dir, Detail: detail}
+}
+
+// planTransfer returns the transaction of a transfer, which fails unless to still exists. It has no writes if there is nothing to do.
+func planTransfer(ctx context.Context, r recipe.Reader, name, to, by string) (*op.Txn, error) {
+	i, err := InspectElection(ctx, r, name)
+	if err != nil {
+		return nil, err
+	}
+	line := append(slices.Clone(i.Holders), i.Waiters...)
+	if other := (&Info{Waiters: line}).foreign(); other != "" {
+		return nil, noPriorities(i.Dir, other)
+	}
+	at := slices.IndexFunc(line, func(c Participant) bool { return c.Owner == to })
+	if at < 0 {
+		return nil, noCandidate(i.Dir, fmt.Sprintf("there is no candidate %q", to))
+	}
+	next, leads := line[at], i.Leader.Token != 0
+	txn := &op.Txn{If: []op.Op{&op.Check{Path: next.Path, If: op.Always}}}
+	if leads && at == 0 {
+		return txn, stillLeads(i)
+	}
+	if i.Resigning() { // a repetition must not prolong the grace period
+		if h, err := timerOf(ctx, r, i.Dir); err != nil || (h.Token == i.Leader.Token && h.Next == op.Base(next.Path)) {
+			return txn, err
+		}
+	}
+	ahead, grace := line[:at], minGrace
+	if leads {
+		ahead, grace = ahead[1:], max(grace, line[0].grace)
+		txn.Then, err = deposing(ctx, r, i, next, by)
+	} else { // the first candidate may begin its term at any moment, and must then be asked too
+		txn.Then = []op.Op{&op.Check{Path: i.Dir, If: op.Cond{Version: op.AnyVersion, Mzxid: i.Leader.Zxid}}}
+	}
+	for _, c := range ahead {
+		txn.Then = append(txn.Then, deleteParticipant(c.Path))
+	}
+	timer := &op.Create{
+		Path: op.Join(i.Dir, locknode.MinHold), Kind: op.TTL, TTL: grace, Replace: true,
+		Data: encode(handover{i.Leader.Token, op.Base(next.Path), by}),
+	}
+	// Replace would keep the TTL of an earlier timer.
+	txn.Then = append(txn.Then, timer, &op.Delete{Path: timer.Path, If: op.Always}, timer)
+	return txn, err
+}
+
+// stillLeads returns an error for a transfer to a leader that was asked to resign. That can't be taken back, because the leader may
+// have stopped.
+func stillLeads(i *ElectionInfo) error {
+	if i.Resigning() {
+		return noCandidate(i.Dir, fmt.Sprintf("%q is handing over after an earlier transfer; try again when it is a candidate", i.Leader.ID))
+	}
+	return nil
+}
+
+// deposing returns the operations that ask the leader to resign, or that end its term if it can't be asked.
+func deposing(ctx context.Context, r recipe.Reader, i *ElectionInfo, next Participant, by string) ([]op.Op, error) {
+	leader := i.Holders[0]
+	leader.Path = op.Join(i.Dir, i.Leader.node) // if the leader has changed between the two reads, this node is gone
+	if leader.grace > 0 && next.grace > 0 {
+		data := participantData{Owner: leader.Owner, Label: leader.Label, Priority: leader.Priority, Grace: leader.grace.Milliseconds()}
+		return []op.Op{&op.Set{Path: leader.Path, Data: encode(data), If: op.Always}}, nil
+	}
+	return evicting(ctx, r, i.Dir, i.Leader, deleteParticipant(leader.Path), by)
+}
+
+// evicting returns the operations that end the term of l by force.
+func evicting(ctx context.Context, r recipe.Reader, dir string, l Leader, node *op.Delete, by string) ([]op.Op, error) {
+	record, err := recordOf(ctx, r, dir, l.Token)
+	return ending(node, record, historyRecord{Token: l.Token, Owner: l.ID, Session: l.Session, Ended: Broken, By: by}), err
+}
+
+// timerOf reads the timer of the last transfer in dir. The result is zero if that has expired.
+func timerOf(ctx context.Context, r recipe.Reader, dir string) (h handover, err error) {
+	res, err := r.Read(ctx, &op.Get{Path: op.Join(dir, locknode.MinHold)}, linearizable)
+	if err != nil || json.Unmarshal(res.Data, &h) != nil {
+		return handover{}, recipe.Unless(err, op.NoNode)
+	}
+	return h, nil
+}
+
+// handoverOf is like timerOf, but ignores the timer of another term.
+func (l *waitQueue) handoverOf(ctx context.Context, term op.Zxid) (handover, error) {
+	h, err := timerOf(ctx, l.conn, l.dir)
+	if h.Token != term {
+		return handover{}, err
+	}
+	return h, err
+}
+
+// checkLeader returns not_holder if the node at path was deleted, or if its leader was asked to end this term.
+func (l *waitQueue) checkLeader(ctx context.Context, path string, term op.Zxid) (exists bool, _ error) {
+	res, err := l.conn.Read(ctx, &op.Exists{Path: path}, linearizable)
+	switch {
+	case err != nil:
+		return false, err
+	case res.Stat == nil:
+		return false, removedByOther(path)
+	case res.Stat.Mzxid < term:
+		return true, nil
+	}
+	who := "another client"
+	if h, _ := l.handoverOf(ctx, term); h.By != "" { // the leader must stop, even if that read fails
+		who = h.By
+	}
+	asked := &op.Error{
+		Code: op.NotHolder, Outcome: op.Decided, Path: l.dir,
+		Detail: fmt.Sprintf("%s has transferred the leadership of term %d; the next leader begins when this one has stopped and resigned", who, term),
+	}
+	return true, asked.WithCause(ErrHandover)
+}
+
+// resigning returns the leader and the stat of its node if it is the first participant of p's wait queue, and was asked to resign.
+// Otherwise the stat is nil.
+func (e *Election) resigning(ctx context.Context, p *queuePosition) (*op.Stat, Leader, error) {
+	n, err := e.participant(ctx, p.rank.First, p.zxid)
+	if n == nil || err != nil || n.Stat.Version == 0 {
+		return nil, Leader{}, err
+	}
+	l, err := LeaderOf(ctx, e.conn, e.c.Name)
+	if err != nil || l.node != p.rank.First || n.Stat.Mzxid < l.Token {
+		return nil, Leader{}, err
+	}
+	return n.Stat, l, nil
+}
+
+// awaitHandover takes the next step of a handover for the second candidate, and refreshes p. It reports false if the candidate can
+// only wait for the first one.
+func (e *Election) awaitHandover(ctx context.Context, p *queuePosition) (bool, error) {
+	node, leader, err := e.resigning(ctx, p)
+	if node == nil {
+		return false, err
+	}
+	h, err := e.handoverOf(ctx, leader.Token)
+	if err != nil {
+		return false, err
+	}
+	if h != (handover{}) {
+		p.handed = h
+		return true, e.await(ctx, p, watch.Filter{Path: e.dir, Scope: watch.Children, Types: watch.TypesOf(op.Deleted)})
+	}
+	// The condition keeps the grace period of a transfer that has come in the meantime.
+	ops, err := evicting(ctx, e.conn, e.dir, leader, deleteExact(op.Join(e.dir, leader.node), node.Mzxid), p.handed.By)
+	if err != nil {
+		return false, err
+	}
+	do := e.conn.Do
+	if c, ok := e.conn.(Evictor); ok {
+		do = c.Evict
+	}
+	_, err = do(e.conn.Context(), &op.Txn{Then: ops})
+	switch {
+	case errors.Is(err, &op.Error{Code: op.Denied}):
+		recipe.Log(e.conn).Warn("the leader hasn't resigned after a transfer, and this candidate may not remove it; end the leader's session",
+			"path", e.dir, "session", leader.Session)
+		return false, nil
+	case err != nil && !changed(err):
+		return false, err
+	}
+	return true, e.refresh(ctx, p)
+}
+
+// isNamed reports whether the last transfer has named p as the next leader.
+func (e *Election) isNamed(ctx context.Context, p *queuePosition) (bool, error) {
+	if p.handed.Next == p.name() {
+		return true, nil
+	}
+	h, err := timerOf(ctx, e.conn, e.dir)
+	return h.Next == p.name(), err
+}
+
+// Transferred reports whether Resign has found that a transfer had asked for it.
+func (t *Term) Transferred() bool { return t.transferred.Load() }
+
+// Promise returns for how long the leader may count on a confirmation of its term, if its session lives for ttl. That is no longer
+// than the grace period, which was fixed by the campaign, while a lease can be lengthened later.
+func (t *Term) Promise(ctx context.Context, ttl time.Duration) (time.Duration, error) {
+	if ttl <= minGrace {
+		return ttl, nil
+	}
+	n, err := t.queue.participant(ctx, op.Base(t.Path), t.Token)
+	if n == nil {
+		return minGrace, err
+	}
+	c, _ := participantOf(n.Data)
+	if c.Grace == 0 { // a transfer would be forced
+		return ttl, nil
+	}
+	return min(ttl, max(minGrace, time.Duration(c.Grace)*time.Millisecond)), nil
+}
