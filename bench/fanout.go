@@ -68,7 +68,10 @@ func (a *audience) play(n int, in window, change, between func() error) result {
 
 func nothing() error { return nil }
 
-const fanNode = "/bench/k0"
+const (
+	fanNode    = "/bench/k0"
+	fanTimeout = 10 * time.Minute // of ZooKeeper's sessions, which send nothing while the others connect
+)
 
 func (s *service) fan(conns, watches int, in window) result {
 	a := newAudience(conns)
@@ -143,12 +146,12 @@ func (z *zookeeper) fan(conns, _ int, in window) result {
 	all := make([]*zkConn, conns)
 	for i := range all {
 		var err error
-		if all[i], err = z.connect(i, 30*time.Second); err != nil {
+		if all[i], err = z.connectPatiently(i, fanTimeout); err != nil {
 			return result{errors: 1, example: err}
 		}
 		defer all[i].close()
 	}
-	writer, err := z.connect(0, 10*time.Second)
+	writer, err := z.connectPatiently(0, fanTimeout)
 	if err != nil {
 		return result{errors: 1, example: err}
 	}

@@ -15,14 +15,14 @@ import (
 const figuresFile = "bench/figures.json"
 
 type figures struct {
-	Hardware string
-	Rows     []figure
+	Rows []figure
 }
 
 type figure struct {
 	Part, What, Unit string
 	Values           map[string]float64
 	Micros           map[string]float64 `json:",omitempty"`
+	Origin           string
 }
 
 // ids returns the names of all measurements, in the order of the tables.
@@ -36,29 +36,21 @@ func ids() (all []string) {
 	return all
 }
 
-// hardware returns the description of the machine without the rate of syncs, which differs in each run.
-func (r *report) hardware() string {
-	hardware, _, _ := strings.Cut(r.machine, " with ")
-	return hardware
-}
-
-// published returns the figures under root, or none if they come from other hardware.
-func (r *report) published(root string) ([]figure, error) {
+// published returns the figures under root.
+func published(root string) ([]figure, error) {
 	text, err := os.ReadFile(filepath.Join(root, figuresFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	var old figures
-	if err = cmp.Or(err, json.Unmarshal(text, &old)); err != nil || old.Hardware != r.hardware() {
-		return nil, err
-	}
-	return old.Rows, nil
+	err = cmp.Or(err, json.Unmarshal(text, &old))
+	return old.Rows, err
 }
 
 // merge returns the report with the published rows of the measurements that it lacks, and stores them all. A measurement is
-// replaced as a whole, so the figures of a row always come from one run.
+// replaced as a whole, so the figures of a row always come from the same runs.
 func (r *report) merge(root string) (*report, error) {
-	all, err := r.published(root)
+	all, err := published(root)
 	if err != nil {
 		return nil, err
 	}
@@ -67,15 +59,15 @@ func (r *report) merge(root string) (*report, error) {
 		return !slices.Contains(order, f.Part) || slices.ContainsFunc(r.rows, func(x *row) bool { return x.part == f.Part })
 	})
 	for _, x := range r.rows {
-		all = append(all, figure{x.part, x.what, x.unit, x.values, x.micros})
+		all = append(all, figure{x.part, x.what, x.unit, x.values, x.micros, r.originOf(x)})
 	}
 	slices.SortStableFunc(all, func(a, b figure) int { return slices.Index(order, a.Part) - slices.Index(order, b.Part) })
 	merged := *r
 	merged.rows = nil
 	for _, f := range all {
-		merged.rows = append(merged.rows, &row{f.What, f.Unit, f.Values, f.Micros, f.Part})
+		merged.rows = append(merged.rows, &row{what: f.What, unit: f.Unit, values: f.Values, micros: f.Micros, part: f.Part, origin: f.Origin})
 	}
-	text, err := json.Marshal(figures{r.hardware(), all})
+	text, err := json.Marshal(figures{all})
 	if err != nil {
 		return nil, err
 	}

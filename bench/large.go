@@ -26,19 +26,21 @@ const (
 // lightLoad is the number of sets a second that a server must carry with its least memory.
 const lightLoad = 2000
 
+// hugeTree includes the catch-up, because it would take long to create this tree twice.
 func (b *bench) hugeTree() error {
 	n := 10 * b.nodes
-	return b.compareLarge(shape{number(float64(n)) + " nodes like ClickHouse's: ", n, keys, leafBytes})
+	t := shape{number(float64(n)) + " nodes like ClickHouse's: ", n, keys, leafBytes}
+	return b.compareLarge(t, func(l *large, common *float64) []func() error { return append(l.steps(common), l.measureCatchUp) })
 }
 
-func (b *bench) hugeDirectory() error {
-	return b.compareLarge(shape{number(float64(b.nodes)) + " children: ", b.nodes, b.nodes, leafBytes})
+func (b *bench) hugeDirectory() shape {
+	return shape{number(float64(b.nodes)) + " children: ", b.nodes, b.nodes, leafBytes}
 }
 
 // largeValues has values like the configurations of Solr or the states of Kafka's topics.
-func (b *bench) largeValues() error {
+func (b *bench) largeValues() shape {
 	n := max(b.nodes/10, keys)
-	return b.compareLarge(shape{number(float64(n)) + " values of 4 KiB: ", n, keys, 4 << 10})
+	return shape{number(float64(n)) + " values of 4 KiB: ", n, keys, 4 << 10}
 }
 
 // large is one system with a large tree: a voter, and a second member without a vote that starts last.
@@ -64,19 +66,35 @@ type sized interface {
 	admit(l *large) error
 }
 
+// plan returns the steps of a measurement. common is the rate of sets that both systems get.
+type plan func(l *large, common *float64) []func() error
+
+// steps is the plan of everything but the catch-up.
+func (l *large) steps(common *float64) []func() error {
+	return []func() error{
+		l.startVoter,
+		l.measureFill,
+		l.measureMemory,
+		l.measureRestart,
+		func() error { return l.measureSets(common) },
+		l.measureListing,
+		func() error { return l.measureBackup(filepath.Join(filepath.Dir(l.dirs[0]), "backup")) },
+	}
+}
+
 // compareLarge measures one system after the other, because the machine may not have the memory for both. ZooKeeper comes first:
 // coord needs its rate.
-func (b *bench) compareLarge(t shape) (err error) {
+func (b *bench) compareLarge(t shape, steps plan) (err error) {
 	common := 0.0
 	for _, name := range peersFirst(b.among("zookeeper")) {
-		if failed := b.measureLarge(name, t, &common); failed != nil {
+		if failed := b.measureLarge(name, t, steps, &common); failed != nil {
 			err = errors.Join(err, fmt.Errorf("%s%s: %w", t.title, name, failed))
 		}
 	}
 	return err
 }
 
-func (b *bench) measureLarge(name string, t shape, common *float64) error {
+func (b *bench) measureLarge(name string, t shape, steps plan, common *float64) error {
 	dir, err := os.MkdirTemp(b.dir, name)
 	if err != nil {
 		return err
@@ -95,15 +113,7 @@ func (b *bench) measureLarge(name string, t shape, common *float64) error {
 	l.tree = &treeClient{zookeeper{loopback(l.ports[0].client)}, t, name}
 	l.system = l.tree
 	defer l.stop()
-	for _, step := range []func() error{
-		l.fill,
-		l.measureMemory,
-		l.measureRestart,
-		func() error { return l.measureSets(common) },
-		l.measureListing,
-		func() error { return l.measureBackup(filepath.Join(dir, "backup")) },
-		l.measureCatchUp,
-	} {
+	for _, step := range steps(l, common) {
 		if err := step(); err != nil {
 			return errors.Join(err, l.lastWords())
 		}
@@ -139,14 +149,14 @@ func (l *large) restartVoter() error {
 	return l.await(0)
 }
 
-func (l *large) fill() error {
-	err := l.sized.start(l, 0)
-	if err == nil {
-		err = l.awaitAnswer(0, func() error { return l.tree.prepare(0) })
-	}
-	if err != nil {
+func (l *large) startVoter() error {
+	if err := l.sized.start(l, 0); err != nil {
 		return err
 	}
+	return l.awaitAnswer(0, func() error { return l.tree.prepare(0) })
+}
+
+func (l *large) measureFill() error {
 	start := time.Now()
 	if err := l.tree.fill(); err != nil {
 		return err
@@ -256,19 +266,4 @@ func (l *large) measureCopy(from, to string) error {
 	}
 	l.add("a synced copy of that backup", "s", time.Since(start).Seconds())
 	return nil
-}
-
-func (l *large) measureCatchUp() error {
-	start := time.Now()
-	err := l.sized.start(l, 1)
-	if err == nil {
-		err = l.admit(l)
-	}
-	if err == nil {
-		err = l.await(1)
-	}
-	if err == nil {
-		l.add(caughtUp, "s", time.Since(start).Seconds())
-	}
-	return err
 }

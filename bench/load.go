@@ -12,17 +12,18 @@ import (
 type operation int
 
 const (
-	opCreate   operation = iota // create a node with 100 bytes
-	opFill                      // create all nodes of the workload that prepare hasn't created
-	opSet                       // write 100 bytes to one of the nodes
-	opGet                       // the cheapest read of the system
-	opGetFresh                  // a linearizable read; ZooKeeper has none
-	opMixed                     // opGet or opSet, by chance; only for ZooKeeper's protocol
-	opLock                      // acquire and release a lock that no other client wants
-	opHandover                  // acquire and release a lock that all clients want
-	opFan                       // change a node with watchers
-	opWebGet                    // read a node over HTTP/1.1
-	opWebPut                    // write a node over HTTP/1.1
+	opCreate      operation = iota // create a node with 100 bytes
+	opFill                         // create all nodes of the workload that prepare hasn't created
+	opSet                          // write 100 bytes to one of the nodes
+	opGet                          // the cheapest read of the system
+	opGetFresh                     // a linearizable read; ZooKeeper has none
+	opMixed                        // opGet or opSet, by chance; only for ZooKeeper's protocol
+	opLock                         // acquire and release a lock that no other client wants
+	opHandover                     // acquire and release a lock that all clients want
+	opFan                          // change a node with watchers
+	opWebGet                       // read a node over HTTP/1.1
+	opWebPut                       // write a node over HTTP/1.1
+	opWebHandover                  // opHandover over HTTP/1.1; only for coord
 )
 
 // conn is one connection, which only one goroutine uses.
@@ -108,6 +109,10 @@ type result struct {
 	example error
 
 	measured time.Duration // the part of took that counts; 0 for all
+
+	// Only in a warm-up.
+	compiling time.Duration // CPU time of Java's compilers
+	rare      bool          // the workload hasn't run often enough for them yet
 }
 
 func (r *result) rate() float64 {
@@ -184,6 +189,8 @@ func (s *server) connect(w workload, run func(load func(time.Duration) result) r
 	switch w.op {
 	case opHandover:
 		return s.system.(contestant).handover(w.conns, in)
+	case opWebHandover:
+		return s.service().httpHandover(w.conns, in)
 	case opFan:
 		return s.system.(broadcaster).fan(w.conns, w.window, in)
 	case opWebGet, opWebPut:

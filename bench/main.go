@@ -35,7 +35,7 @@ type bench struct {
 	binaries                map[string]string // by system
 	took                    time.Duration
 	roundTrip, syncDelay    time.Duration
-	repeats                 int
+	repeats, runs           int
 	sessions, nodes         int
 	failures, freezes       int
 	markdown, write         bool
@@ -53,10 +53,14 @@ var experiments = []struct {
 	{"idle sessions and leases", (*bench).idleSessions},
 	{"garbage", (*bench).garbage},
 	{countsID, (*bench).counts},
+	{handoverWorkID, (*bench).handoverWork},
+	{idleWorkersID, (*bench).idleWorkerWrites},
 	{"memory of a small tree", (*bench).smallTree},
 	{"a million nodes", (*bench).manyNodes},
-	{childrenID, (*bench).hugeDirectory},
-	{valuesID, (*bench).largeValues},
+	{childrenID, func(b *bench) error { return b.compareLarge(b.hugeDirectory(), (*large).steps) }},
+	{catchUpID + " with many children", func(b *bench) error { return b.catchUp(b.hugeDirectory()) }},
+	{valuesID, func(b *bench) error { return b.compareLarge(b.largeValues(), (*large).steps) }},
+	{catchUpID + " with large values", func(b *bench) error { return b.catchUp(b.largeValues()) }},
 	{hugeID, (*bench).hugeTree},
 	{crowdID, (*bench).crowd},
 	{"import from ZooKeeper", func(b *bench) error { return b.move(b.nodes) }},
@@ -86,6 +90,7 @@ func main() {
 	flag.DurationVar(&b.roundTrip, "round-trip", 0, "delay between the members, in the workloads with three")
 	flag.DurationVar(&b.syncDelay, "sync-delay", 0, "time that is added to each sync of all systems, as on a slower disk, such as 2ms")
 	flag.IntVar(&b.repeats, "repeats", 5, "number of windows, of which the median counts")
+	flag.IntVar(&b.runs, "runs", 1, "how often each measurement is made with new servers, of which the median counts")
 	flag.IntVar(&b.sessions, "sessions", 10_000, "number of idle sessions")
 	flag.IntVar(&b.nodes, "nodes", 1_000_000, "number of nodes of the large tree")
 	flag.IntVar(&b.failures, "failures", 7, "how often the leader is killed, and stopped")
@@ -149,7 +154,7 @@ func (b *bench) steps() (all []func(*bench) error) {
 	for _, members := range []int{1, 3} {
 		some := slices.DeleteFunc(slices.Clone(workloads), func(w workload) bool { return w.members != members || !b.wants(w.id) })
 		if len(some) > 0 {
-			all = append(all, func(b *bench) error { return b.compareAll(some) })
+			all = append(all, func(b *bench) error { b.report.part = ""; return b.compareAll(some) })
 		}
 	}
 	for _, e := range experiments {
@@ -172,11 +177,14 @@ func (b *bench) run() error {
 		return errors.New("-write needs all systems, because the figures of a row must come from one run; leave out -systems")
 	case b.write && (b.roundTrip != 0 || b.syncDelay != 0):
 		return errors.New("the published figures have no added delays; leave out -write, or -round-trip and -sync-delay")
-	case min(b.repeats, b.sessions, b.failures, b.freezes) < 1 || b.nodes <= keys || b.took <= 0:
-		return fmt.Errorf("-time, -repeats, -sessions, -failures and -freezes must be above 0, and -nodes above %d", keys)
+	case min(b.repeats, b.runs, b.sessions, b.failures, b.freezes) < 1 || b.nodes <= keys || b.took <= 0:
+		return fmt.Errorf("-time, -repeats, -runs, -sessions, -failures and -freezes must be above 0, and -nodes above %d", keys)
 	}
-	if b.write {
-		if _, err := b.report.files(b.root); err != nil { // finds missing marks before the measurements
+	if b.write { // finds missing marks and damaged figures before the measurements
+		if _, err := b.report.files(b.root); err != nil {
+			return err
+		}
+		if _, err := published(b.root); err != nil {
 			return err
 		}
 	}
@@ -203,10 +211,7 @@ func (b *bench) run() error {
 		return err
 	}
 	b.report.machine = describeMachine(dir, syncs)
-	if old, err := b.report.published(b.root); b.write && (err != nil || (old == nil && b.only != "")) {
-		return cmp.Or(err, fmt.Errorf("%s has no figures of this machine; run -write without -only first", figuresFile))
-	}
-	return b.measure(steps)
+	return b.measure(slices.Repeat(steps, b.runs))
 }
 
 // measure runs all steps, even if one fails. It publishes after each, so that a crash or an interrupt keeps the earlier results.
@@ -219,6 +224,7 @@ func (b *bench) measure(steps []func(*bench) error) error {
 		}
 		fmt.Fprintf(os.Stderr, "part %d of %d done after %s\n", i+1, len(steps), time.Since(start).Round(time.Second))
 	}
+	fmt.Printf("\n%s %s\n\n", b.report.software(), b.report.machine)
 	b.report.print(os.Stdout, b.markdown, cmp.Or(b.systems, allSystems+","+secured+",coord-zk"))
 	b.report.printCosts(os.Stdout, b.markdown)
 	if len(b.report.failures) > 0 {

@@ -21,18 +21,27 @@ type zkPort struct {
 
 func (*zkPort) name() string { return portSystem }
 
+// service returns the leader, which must be one of coord.
+func (s *server) service() *service {
+	if port, ok := s.system.(*zkPort); ok {
+		return port.admin
+	}
+	return s.system.(*service)
+}
+
 // selectPort narrows a run to the measurements in which the port takes part.
 func (b *bench) selectPort() {
 	if !b.write { // which needs all systems of a row
 		b.systems = cmp.Or(b.systems, portSystem+",zookeeper")
 	}
-	b.only = cmp.Or(b.only, "read 64x,set 64x,16 clients,contenders,idle,leader killed,"+applicationID+","+stormID)
+	b.only = cmp.Or(b.only, "read 64x,set 64x,16 clients,contenders,idle sessions,leader killed,"+applicationID+","+stormID)
 }
 
 // writePort writes the rows in which the port has taken part.
 func (r *report) writePort(out io.Writer) {
 	t := newTable(true, "measurement", "unit", "the port", "ZooKeeper", "the port's lead", "WebSocket")
 	t.out = out
+	var from origins
 	for _, x := range r.rows {
 		if _, ok := x.values[portSystem]; !ok {
 			continue
@@ -41,9 +50,10 @@ func (r *report) writePort(out io.Writer) {
 		if peer, factor := alone.lead(); peer != "" {
 			lead = fmt.Sprintf("%.2f ×", factor)
 		}
-		t.row(x.what, x.unit, cell(x.values, portSystem), cell(x.values, "zookeeper"), lead, cell(x.values, "coord"))
+		t.row(x.what+from.mark(x), x.unit, cell(x.values, portSystem), cell(x.values, "zookeeper"), lead, cell(x.values, "coord"))
 	}
 	t.flush()
+	from.write(out)
 }
 
 const applicationID = "one session with 60 threads"

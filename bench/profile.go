@@ -55,9 +55,9 @@ func (b *bench) profileRestart(s *server) error {
 }
 
 func (b *bench) takeProfile(s *server, name string, d time.Duration) error {
-	x, _ := s.system.(*service)
-	if port, ok := s.system.(*zkPort); ok {
-		x, name = port.admin, name+", ZooKeeper port"
+	x := s.service()
+	if s.name() == portSystem {
+		name += ", ZooKeeper port"
 	}
 	own := ownCPU()
 	idle := idleCPU()

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -12,19 +13,12 @@ const beginMark, endMark = "<!-- written by: go run -C bench . -write -->", "<!-
 
 // files returns the new content of the documents under root, by path.
 func (r *report) files(root string) (map[string][]byte, error) {
-	results := func(out io.Writer) { r.print(out, true, allSystems) }
 	all := map[string][]byte{filepath.Join(root, "docs/images/performance.svg"): r.plot()}
 	for name, blocks := range map[string][]func(io.Writer){
-		"docs/sizing.md": {r.writeNodeMemory},
-		"README.md":      {r.writer(headline)},
-		"docs/performance.md": {
-			r.writer(rateTable), r.writer(pauseTable), r.writer(sizeTable),
-			r.writer(largeTable("ten million nodes", tenMillion)),
-			r.writer(largeTable("a million in one directory", children)),
-			r.writer(largeTable("100,000 values of 4 KiB", values)),
-			r.writeMove, r.writer(limitTable), r.writer(collectorTable), r.writeCPU,
-		},
-		"bench/README.md": {results, r.writeSecurity, r.writePort},
+		"docs/sizing.md":      {r.writeNodeMemory},
+		"README.md":           {r.writer(headline)},
+		"docs/performance.md": {r.writeSoftware, r.writer(rateTable), r.writer(pauseTable), r.writer(sizeTable), r.writeLarge, r.writeMove, r.writeCPU},
+		"bench/README.md":     {r.writeOthers, r.writeSecurity, r.writePort, r.writer(limitTable), r.writer(collectorTable)},
 	} {
 		file := filepath.Join(root, name)
 		page, err := os.ReadFile(file)
@@ -66,6 +60,17 @@ func (r *report) publish(root string) error {
 	return nil
 }
 
+func (r *report) writeSoftware(out io.Writer) { fmt.Fprintln(out, "Versions:", r.software()) }
+
+// writeOthers writes the rows that the manual lacks. Those with a limit such as echo stay, because the manual leaves that out.
+func (r *report) writeOthers(out io.Writer) {
+	others := *r
+	others.rows = slices.DeleteFunc(slices.Clone(r.rows), func(x *row) bool {
+		return inManual(x.what) && cell(x.values, "echo")+cell(x.values, "net/http") == ""
+	})
+	others.print(out, true, allSystems)
+}
+
 // writeNodeMemory writes the resident memory of coord's large trees for each node.
 func (r *report) writeNodeMemory(out io.Writer) {
 	t := newTable(true, "bytes for each node", "memory under writes")
@@ -89,29 +94,33 @@ func (r *report) writeNodeMemory(out io.Writer) {
 func (r *report) writeCPU(out io.Writer) {
 	t := newTable(true, "µs of CPU for", "coord", "ZooKeeper", "etcd", "to measure yours")
 	t.out = out
-	for _, c := range []struct {
-		name    string
-		micros  map[string]float64
-		command string
-	}{
-		{"a write", r.row("set 64x1").micros, "`coord bench write --connections 64 --in-flight 1`"},
-		{"a pipelined write", r.row("set 64x16").micros, "`coord bench write --connections 64 --in-flight 16`"},
-		{"a write over HTTP", r.row("HTTP put 64x1").micros, ""},
-		{"an eventual read", r.row("read 64x1").micros, "`coord bench read --consistency eventual --connections 64 --in-flight 1`"},
-		{"a read over HTTP", r.row("HTTP get 64x1").micros, ""},
-		{"an event, for each connection", r.row("event to 1000 connections").micros, "`coord bench watch --connections 1000 --in-flight 1`"},
-		{"an event, for each of 500 watches on a connection", r.row("event to 20x500 watches").micros, "`coord bench watch --connections 20 --in-flight 500`"},
-		{"an idle session, each second", r.row("idle session: CPU each second").values, "`go run -C bench . -only idle`"},
+	var from origins
+	for _, c := range []struct{ name, what, command string }{
+		{"a write", "set 64x1", "`coord bench write --connections 64 --in-flight 1`"},
+		{"a pipelined write", "set 64x16", "`coord bench write --connections 64 --in-flight 16`"},
+		{"a write over HTTP", "HTTP put 64x1", ""},
+		{"an eventual read", "read 64x1", "`coord bench read --consistency eventual --connections 64 --in-flight 1`"},
+		{"a read over HTTP", "HTTP get 64x1", ""},
+		{"an event, for each connection", "event to 1000 connections", "`coord bench watch --connections 1000 --in-flight 1`"},
+		{"an event, for each of 500 watches on a connection", "event to 20x500 watches", "`coord bench watch --connections 20 --in-flight 500`"},
+		{"an idle session, each second", "idle session: CPU each second", "`go run -C bench . -only 'idle sessions'`"},
 	} {
-		t.row(c.name, cell(c.micros, "coord"), cell(c.micros, "zookeeper"), cell(c.micros, "etcd"), c.command)
+		x := r.row(c.what)
+		micros := x.micros
+		if x.unit == "µs" {
+			micros = x.values
+		}
+		t.row(c.name+from.mark(x), cell(micros, "coord"), cell(micros, "zookeeper"), cell(micros, "etcd"), c.command)
 	}
 	t.flush()
+	from.write(out)
 }
 
 // writeSecurity writes the rows in which coord also ran with TLS or rules.
 func (r *report) writeSecurity(out io.Writer) {
 	t := newTable(true, "measurement", "unit", "with neither", "with TLS", "with "+number(benchRules)+" rules")
 	t.out = out
+	var from origins
 	for _, x := range r.rows {
 		cells := []string{x.what, x.unit, cell(x.values, "coord")}
 		for name := range strings.SplitSeq(secured, ",") {
@@ -122,8 +131,10 @@ func (r *report) writeSecurity(out io.Writer) {
 			cells = append(cells, text)
 		}
 		if cells[3]+cells[4] != "" {
+			cells[0] += from.mark(x)
 			t.row(cells...)
 		}
 	}
 	t.flush()
+	from.write(out)
 }

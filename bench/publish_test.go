@@ -14,12 +14,12 @@ func newRoot(t *testing.T) string {
 	root := t.TempDir()
 	if err := errors.Join(os.MkdirAll(filepath.Join(root, "docs/images"), 0o700),
 		os.WriteFile(filepath.Join(root, "README.md"), []byte("before\n"+beginMark+"\n"+endMark+"\nafter\n"), 0o600),
-		os.WriteFile(filepath.Join(root, "docs/performance.md"), []byte(strings.Repeat(beginMark+"outdated"+endMark+" kept", 10)), 0o600),
+		os.WriteFile(filepath.Join(root, "docs/performance.md"), []byte(strings.Repeat(beginMark+"outdated"+endMark+" kept", 7)), 0o600),
 	); err != nil {
 		t.Fatal(err)
 	}
 	if err := errors.Join(os.Mkdir(filepath.Join(root, "bench"), 0o700),
-		os.WriteFile(filepath.Join(root, "bench/README.md"), []byte(strings.Repeat(beginMark+"outdated"+endMark+" kept", 3)), 0o600),
+		os.WriteFile(filepath.Join(root, "bench/README.md"), []byte(strings.Repeat(beginMark+"outdated"+endMark+" kept", 5)), 0o600),
 		os.WriteFile(filepath.Join(root, "docs/sizing.md"), []byte(beginMark+"outdated"+endMark), 0o600),
 	); err != nil {
 		t.Fatal(err)
@@ -40,7 +40,7 @@ func contains(t *testing.T, root, name string, wanted ...string) []byte {
 
 // The best peer has the highest rate, or the lowest cost. Limits such as the echo server aren't peers.
 func TestPublish(t *testing.T) {
-	r := report{machine: "A machine.", versions: []string{"etcd 3"}}
+	r := report{machine: "One machine with 5 syncs a second.", versions: []string{"etcd 3"}}
 	for system, v := range map[string]float64{"coord": 30_049, "coord-tls": 15_000, portSystem: 25_000, "etcd": 10_000, "zookeeper": 20_000, "echo": 90_000} {
 		r.add("set 64x1", perSecond, system, v).micros[system] = 300_000 / v
 	}
@@ -56,18 +56,17 @@ func TestPublish(t *testing.T) {
 	if err := r.publish(root); err != nil {
 		t.Fatal(err)
 	}
-	contains(t, root, "bench/README.md", "etcd 3. A machine.",
+	const end = "\n\nOne run on one machine.\n\n" + endMark
+	contains(t, root, "bench/README.md",
 		`| set 64x1 | 1/s | 30,000 | 20,000 | 10,000 | 90,000 | ZooKeeper | 1.50 × |
-| leader killed: median gap | ms | 30 | 20 | 10 |  | etcd | 0.33 × |
 | this & that | ms | 10 |  | 11 |  | etcd | 1.10 × |
-| no peer | ms | 1 |  |  |  |  |  |
-
-`+endMark+" kept",
-		"---|\n| set 64x1 | 1/s | 25,000 | 20,000 | 1.25 × | 30,000 |\n\n"+endMark,
-		"---|\n| set 64x1 | 1/s | 30,000 | 15,000 (0.50 ×) |  |\n\n"+endMark+" kept")
-	contains(t, root, "docs/performance.md", "| writes | 30,000 | 20,000 | 10,000 |", "| a write | 9.98 | 15 | 30 |",
+| no peer | ms | 1 |  |  |  |  |  |`+end+" kept",
+		"---|\n| set 64x1 | 1/s | 25,000 | 20,000 | 1.25 × | 30,000 |"+end,
+		"---|\n| set 64x1 | 1/s | 30,000 | 15,000 (0.50 ×) |  |"+end,
 		"| on the ZooKeeper port | coord | ZooKeeper | echo |", "| writes a second, 64 clients | 25,000 | 20,000 | 90,000 |")
-	contains(t, root, "README.md", "before\n"+beginMark, "| reads a second | – | – | – |", "is killed | 30 ms | 20 ms | 10 ms |", endMark+"\nafter\n")
+	contains(t, root, "docs/performance.md", "Versions: etcd 3.", "| writes | 30,000 | 20,000 | 10,000 |", "| a write | 9.98 | 15 | 30 |")
+	contains(t, root, "README.md", "before\n"+beginMark, "| three members | coord | ZooKeeper | etcd |",
+		"---|\n| pause after the leader's process is killed | 30 ms | 20 ms | 10 ms |"+end+"\nafter\n")
 	var plot struct {
 		Texts []string `xml:"text"`
 	}
@@ -78,7 +77,7 @@ func TestPublish(t *testing.T) {
 	}
 }
 
-// A later run replaces its measurements as a whole, and keeps the others in their order, unless they come from other hardware.
+// A later run replaces its measurements as a whole, and keeps the others in their order. Those of other hardware get a mark.
 func TestPublishInParts(t *testing.T) {
 	root := newRoot(t)
 	run := func(machine, part string, rows map[string]float64) string {
@@ -94,14 +93,39 @@ func TestPublishInParts(t *testing.T) {
 	const memory = "1,000,000 nodes: memory under sets"
 	run("A with 1 sync", "a million nodes", map[string]float64{memory: 1, "given up": 2})
 	run("A with 2 syncs", "a million nodes", map[string]float64{memory: 300})
-	page := run("A with 3 syncs", "", map[string]float64{"set 64x1": 4})
-	if !strings.Contains(page, "| set 64x1 | MiB | 4 |  |  |\n| "+memory+" | MiB | 300 |") || strings.Contains(page, "given up") {
+	page := run("A with 3 syncs", "", map[string]float64{"create 64x1": 4})
+	if !strings.Contains(page, "| create 64x1 | MiB | 4 |  |  |\n| "+memory+" | MiB | 300 |") || strings.Contains(page, "given up") {
 		t.Error(page)
 	}
 	contains(t, root, "docs/sizing.md", "| a million with values of 100 bytes | 315 |")
-	if page := run("B with 3 syncs", "", map[string]float64{"set 64x1": 5}); strings.Contains(page, memory) {
-		t.Error(page)
+	run("B with 3 syncs", "", map[string]float64{"create 64x1": 5})
+	contains(t, root, "bench/README.md", "| create 64x1 | MiB | 5 |  |  |\n| "+memory+" † | MiB | 300 |", "One run on B.\n† One run on A.")
+}
+
+func TestMediansOfRuns(t *testing.T) {
+	r := report{machine: "A"}
+	for _, rate := range []float64{900, 100, 200} {
+		r.add(clusterLock.id, perSecond, "coord", rate)
+		r.add(clusterLock.id, perSecond, "coord-tls", rate/2)
 	}
+	root := newRoot(t)
+	if err := r.publish(root); err != nil {
+		t.Fatal(err)
+	}
+	contains(t, root, "README.md", "| coord | coord with TLS |", "32 contenders | 200 | 100 |", "Medians of 3 runs on A.")
+}
+
+func TestLossesAreBold(t *testing.T) {
+	r := report{machine: "A", part: childrenID}
+	for what, seconds := range map[string]float64{caughtUp: 3, restarted: 2.2} {
+		r.add(children+what, "s", "coord", seconds)
+		r.add(children+what, "s", "zookeeper", 2)
+	}
+	root := newRoot(t)
+	if err := r.publish(root); err != nil {
+		t.Fatal(err)
+	}
+	contains(t, root, "docs/performance.md", "| – / – | **3 / 2 s** | – / – |", "| – / – | 2.2 / 2 s | – / – |")
 }
 
 func TestFailureKeepsOtherResults(t *testing.T) {

@@ -25,18 +25,25 @@ type row struct {
 	values     map[string]float64 // by system
 	micros     map[string]float64 // the server's CPU time for an operation, or for the event of one watch
 	part       string             // id of its workload or experiment
+	origin     string             // how and where it was measured; only in a merged report
+
+	allValues, allMicros series // values and micros are their medians
 }
 
 // perSecond is the only unit of which more is better.
 const perSecond = "1/s"
 
+// add adds the result of one run.
 func (r *report) add(what, unit, system string, value float64) *row {
 	x := r.row(what)
 	if x.what == "" {
-		x = &row{what, unit, map[string]float64{}, map[string]float64{}, cmp.Or(r.part, what)}
+		x = &row{
+			what: what, unit: unit, part: cmp.Or(r.part, what),
+			values: map[string]float64{}, micros: map[string]float64{}, allValues: series{}, allMicros: series{},
+		}
 		r.rows = append(r.rows, x)
 	}
-	x.values[system] = value
+	x.values[system] = x.allValues.add(system, value)
 	return x
 }
 
@@ -78,7 +85,7 @@ func title(system string) string { return strings.Replace(system, "zookeeper", "
 
 // print writes the figures of the listed systems, and the failures.
 func (r *report) print(out io.Writer, markdown bool, systems string) {
-	fmt.Fprintf(out, "\n%s %s\n\n", r.software(), r.machine)
+	var from origins
 	measured := slices.DeleteFunc(strings.Split(systems, ","), func(name string) bool {
 		return !slices.ContainsFunc(r.rows, func(x *row) bool { return cell(x.values, name) != "" })
 	})
@@ -94,7 +101,7 @@ func (r *report) print(out io.Writer, markdown bool, systems string) {
 		if cell(x.values, "coord") == "" && cell(x.values, portSystem) != "" && !slices.Contains(measured, portSystem) {
 			continue // only for the table of the port
 		}
-		cells := []string{x.what, x.unit}
+		cells := []string{x.what + from.mark(x), x.unit}
 		for _, name := range measured {
 			cells = append(cells, cell(x.values, name))
 		}
@@ -106,6 +113,7 @@ func (r *report) print(out io.Writer, markdown bool, systems string) {
 		t.row(append(cells, title(peer), lead)...)
 	}
 	t.flush()
+	from.write(out)
 	for _, f := range r.failures {
 		fmt.Fprintf(out, "\nFailed: %s\n", f)
 	}

@@ -282,13 +282,18 @@ func (s *server) cpu() (total time.Duration) {
 		if err != nil {
 			return 0
 		}
-		_, rest, _ := strings.Cut(string(text), ") ")
-		fields := strings.Fields(rest)
-		user, _ := strconv.Atoi(fields[11])
-		system, _ := strconv.Atoi(fields[12])
-		total += time.Duration(user+system) * 10 * time.Millisecond // a tick is always 10 ms
+		total += cpuTime(text)
 	}
 	return total
+}
+
+// cpuTime returns the CPU time in the file stat of a process or thread.
+func cpuTime(stat []byte) time.Duration {
+	_, rest, _ := strings.Cut(string(stat), ") ")
+	fields := strings.Fields(rest)
+	user, _ := strconv.Atoi(fields[11])
+	system, _ := strconv.Atoi(fields[12])
+	return time.Duration(user+system) * 10 * time.Millisecond // a tick is always 10 ms
 }
 
 // resident returns the resident memory of the members in bytes.

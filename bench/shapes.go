@@ -3,10 +3,8 @@ package main
 import (
 	"cmp"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"sync"
 	"time"
 )
@@ -50,10 +48,7 @@ func (t *treeClient) name() string { return t.system }
 
 // dial asks for a timeout that outlasts a full collection of a large heap.
 func (t *treeClient) dial(i int) (conn, error) {
-	c, err := t.connect(i, 40*time.Second)
-	for tries := 0; tries < 20 && errors.Is(err, os.ErrDeadlineExceeded); tries++ { // such a collection also delays the handshake
-		c, err = t.connect(i, 40*time.Second)
-	}
+	c, err := t.connectPatiently(i, 40*time.Second)
 	return treeConn{c, t.shape}, err
 }
 

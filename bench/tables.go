@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 )
 
@@ -23,25 +24,17 @@ const (
 	values     = "100,000 values of 4 KiB: "
 )
 
-// sameLoad is the only fair p99: each system gets the same number of writes a second.
-const sameLoad = million + commonHalf
+var withPeers = []string{"coord", "zookeeper", "etcd"}
 
 var (
-	withPeers     = []string{"coord", "zookeeper", "etcd"}
-	withZooKeeper = []string{"coord", "zookeeper"}
-)
-
-var (
-	headline = selection{"", withPeers, []namedRow{
-		{"reads a second", "read 64x1"},
-		{"writes a second", "set 64x1"},
-		{"pipelined writes a second", "set 64x16"},
+	headline = selection{"three members", []string{"coord", "coord-tls", "zookeeper", "etcd"}, []namedRow{
+		{"writes a second, 64 clients", "3 members: set 64x1"},
+		{"reads a second, 64 clients", "3 members: read 64x1"},
+		{"grants a second of one lock, 32 contenders", clusterLock.id},
+		{"the same over HTTP, 12 contenders", httpLock.id},
+		{"a change of a service's instance reaches 1,000 watchers", "3 members: event to 1000 connections"},
 		{"pause after the leader's process is killed", medianGap},
 		{"pause after the leader's machine freezes", medianFrozenGap},
-		{"a million nodes: memory at rest", million + "memory at rest"},
-		{"a million nodes: p99 of writes at the same load", sameLoad},
-		{"ten million nodes: memory at a light load", tenMillion + leastMemory},
-		{"ten million nodes: restart", tenMillion + restarted},
 	}}
 	rateTable = selection{"each second", withPeers, []namedRow{
 		{"reads", "read 64x1"},
@@ -52,7 +45,6 @@ var (
 		{"writes over HTTP", "HTTP put 64x1"},
 		{"creates of a single client", "create 1x1"},
 		{"grants of one lock with 32 contenders", "one lock, 32 contenders"},
-		{"three members: writes", "3 members: set 64x1"},
 		{"three members: linearizable reads", "3 members: linearizable 64x1"},
 	}}
 	pauseTable = selection{"pause of writes", withPeers, []namedRow{
@@ -68,8 +60,6 @@ var (
 		{"a million nodes: memory at rest", million + "memory at rest"},
 		{"a million nodes: restart after kill -9", million + restarted},
 		{"a million nodes: pipelined writes a second", million + "sets"},
-		{"p99 of these, at half of ZooKeeper's rate", sameLoad},
-		{"p99 of these, each system at half of its own rate", million + ownHalf},
 	}}
 	limitTable = selection{"on the ZooKeeper port", []string{portSystem, "zookeeper", "echo"}, []namedRow{
 		{"writes a second, 64 clients", "set 64x1"},
@@ -88,29 +78,67 @@ var (
 	}}
 )
 
-// largeTable returns the table of a large tree. tree is the beginning of its rows.
-func largeTable(title, tree string) selection {
-	return selection{title, withZooKeeper, []namedRow{
-		{"memory, ZooKeeper with its smallest heap", tree + leastMemory},
-		{"restart after kill -9", tree + restarted},
-		{"a new member catches up", tree + caughtUp},
-		{"backup", tree + "backup"},
-		{"pipelined writes a second", tree + "sets"},
-		{"p99 of these, at half of ZooKeeper's rate", tree + commonHalf},
-		{"p99 of these, each system at half of its own rate", tree + ownHalf},
-	}}
+var (
+	largeTrees = []namedRow{{"ten million nodes", tenMillion}, {"a million in one directory", children}, {"100,000 values of 4 KiB", values}}
+	largeRows  = []namedRow{
+		{"memory, ZooKeeper with its smallest heap", leastMemory},
+		{"restart after kill -9", restarted},
+		{"a new member catches up", caughtUp},
+		{"backup", "backup"},
+		{"pipelined writes a second", "sets"},
+		{"p99 of these, at half of ZooKeeper's rate", commonHalf},
+		{"p99 of these, each system at half of its own rate", ownHalf},
+	}
+)
+
+// inManual reports whether one of these tables of docs/performance.md has a row.
+func inManual(what string) bool {
+	all := slices.Concat(rateTable.rows, pauseTable.rows, sizeTable.rows)
+	for _, tree := range largeTrees {
+		for _, named := range largeRows {
+			all = append(all, namedRow{what: tree.what + named.what})
+		}
+	}
+	return slices.ContainsFunc(all, func(named namedRow) bool { return named.what == what })
+}
+
+// writeLarge writes a column for each large tree. The figures in which coord is clearly behind are bold.
+func (r *report) writeLarge(out io.Writer) {
+	t := newTable(true, "coord / ZooKeeper")
+	t.out = out
+	for _, tree := range largeTrees {
+		t.columns = append(t.columns, tree.name)
+	}
+	var from origins
+	for _, named := range largeRows {
+		cells := []string{named.name}
+		for _, tree := range largeTrees {
+			x := r.row(tree.what + named.what)
+			text := cmp.Or(cell(x.values, "coord"), "–") + " / " + x.text("zookeeper")
+			if peer, factor := x.lead(); peer != "" && factor < 1/clearLead {
+				text = "**" + text + "**"
+			}
+			cells = append(cells, text+from.mark(x))
+		}
+		t.row(cells...)
+	}
+	t.flush()
+	from.write(out)
 }
 
 // writeMove writes the pauses of a move from ZooKeeper.
 func (r *report) writeMove(out io.Writer) {
 	t := newTable(true, "nodes", "standby: the port is closed for", "sessions of 6 s that end", "plain import, on one member")
 	t.out = out
+	var from origins
 	for _, nodes := range []string{"100,000", "1,000,000"} {
 		standby := nodes + " nodes through a standby: "
-		t.row(nodes, r.row(standby+"port closed").text("coord"), cmp.Or(cell(r.row(standby+sessionsEnded).values, "coord"), "–"),
-			r.row(nodes+" nodes from ZooKeeper: import, restore and start").text("coord"))
+		closed, plain := r.row(standby+"port closed"), r.row(nodes+" nodes from ZooKeeper: import, restore and start")
+		t.row(nodes, closed.text("coord")+from.mark(closed), cmp.Or(cell(r.row(standby+sessionsEnded).values, "coord"), "–"),
+			plain.text("coord")+from.mark(plain))
 	}
 	t.flush()
+	from.write(out)
 }
 
 // text returns a system's figure with its unit, or a dash if it wasn't measured.
@@ -122,22 +150,31 @@ func (x *row) text(system string) string {
 	return text + " " + x.unit
 }
 
-// writer returns a function that writes the table.
+var columnNames = strings.NewReplacer(portSystem, "coord", "coord-tls", "coord with TLS")
+
+// writer returns a function that writes the table, without the rows and systems that weren't measured.
 func (r *report) writer(s selection) func(io.Writer) {
 	return func(out io.Writer) {
 		t := newTable(true, s.title)
 		t.out = out
-		for _, system := range s.systems {
-			t.columns = append(t.columns, title(strings.Replace(system, portSystem, "coord", 1)))
+		rows := slices.DeleteFunc(slices.Clone(s.rows), func(named namedRow) bool { return r.row(named.what).what == "" })
+		systems := slices.DeleteFunc(slices.Clone(s.systems), func(system string) bool {
+			return !slices.ContainsFunc(rows, func(named namedRow) bool { return cell(r.row(named.what).values, system) != "" })
+		})
+		for _, system := range systems {
+			t.columns = append(t.columns, title(columnNames.Replace(system)))
 		}
-		for _, named := range s.rows {
-			cells := []string{named.name}
-			for _, system := range s.systems {
-				cells = append(cells, r.row(named.what).text(system))
+		var from origins
+		for _, named := range rows {
+			x := r.row(named.what)
+			cells := []string{named.name + from.mark(x)}
+			for _, system := range systems {
+				cells = append(cells, x.text(system))
 			}
 			t.row(cells...)
 		}
 		t.flush()
+		from.write(out)
 		if len(r.failures) > 0 {
 			fmt.Fprintln(out, "\nParts of this run failed, so these figures are incomplete.")
 		}

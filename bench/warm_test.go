@@ -33,6 +33,30 @@ func TestWarmUp(t *testing.T) {
 	}
 }
 
+// A steady rate doesn't end the warm-up while Java compiles, or before it has begun to.
+func TestWarmUpWaitsForTheCompiler(t *testing.T) {
+	for name, c := range map[string]struct {
+		cold    result
+		windows int
+	}{
+		"compiling":      {result{compiling: time.Second}, 20 + minSteady},
+		"few operations": {result{rare: true}, 21},
+	} {
+		windows := 0
+		new(bench).warmUp("zookeeper", func(time.Duration) (r result) {
+			windows++
+			if windows <= 20 {
+				r = c.cold
+			}
+			r.ops, r.took = 1000, time.Second
+			return r
+		})
+		if windows != c.windows {
+			t.Errorf("%s: %d windows, want %d", name, windows, c.windows)
+		}
+	}
+}
+
 func TestWarmUpReportsErrors(t *testing.T) {
 	last := new(bench).warmUp("broken", func(time.Duration) result { return result{errors: 1, example: io.EOF} })
 	if err := last.err(); !errors.Is(err, io.EOF) {

@@ -24,12 +24,20 @@ var workloads = []workload{
 	{"create 1x1", opCreate, 1, 1, peers + ",echo", 1, keys},
 	{"create 64x1", opCreate, 64, 1, peers, 1, keys},
 	{"create 64x16", opCreate, 64, 16, peers, 1, keys},
+	{"3 members: set 64x1", opSet, 64, 1, peers + ",coord-zk,coord-tls", 3, keys},
+	{"3 members: read 64x1", opGet, 64, 1, peers + ",coord-tls", 3, keys},
 	{"3 members: linearizable 64x1", opGetFresh, 64, 1, "etcd,echo", 3, keys},
 	{"3 members: linearizable 64x16", opGetFresh, 64, 16, "etcd,echo", 3, keys},
-	{"3 members: set 64x1", opSet, 64, 1, "zookeeper,coord-zk", 3, keys},
-	{"3 members: one lock, 32 contenders", opHandover, 32, 1, "zookeeper,coord-zk", 3, keys},
+	clusterLock,
+	httpLock,
 	{"3 members: lock+unlock", opLock, 1, 1, peers + ",echo", 3, keys},
+	{"3 members: event to 1000 connections", opFan, 1000, 1, peers + ",coord-tls", 3, keys},
 }
+
+var (
+	clusterLock = workload{"3 members: one lock, 32 contenders", opHandover, 32, 1, peers + ",coord-zk,coord-tls", 3, keys}
+	httpLock    = workload{"3 members: one lock over HTTP, 12 clients", opWebHandover, 12, 1, "coord-tls", 3, keys}
+)
 
 var oneWriter = workload{op: opSet, conns: 1, window: 1, nodes: keys}
 
@@ -142,7 +150,8 @@ func (b *bench) show(t *table, w workload, name string, m measurement) {
 		value = millis(median.quantile(.5))
 		micros = micros / float64(w.conns*w.window)
 	}
-	b.report.add(w.id, unit, name, value).micros[name] = micros
+	x := b.report.add(w.id, unit, name, value)
+	x.micros[name] = x.allMicros.add(name, micros)
 	t.row(w.id, name, fmt.Sprintf("%.1f s", m.warmUp.Seconds()), number(median.rate()), number(all[0].rate())+" to "+number(all[len(all)-1].rate()),
 		short(median.quantile(.5)), short(median.quantile(.99)), number(micros))
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"os"
 	"strings"
 	"time"
 )
@@ -42,10 +43,20 @@ const (
 	zkAddWatch     = 106
 )
 
-func (z *zookeeper) dial(i int) (conn, error) { return z.connect(i, 10*time.Second) }
+// dial asks for a timeout that outlasts the turns of the other systems, during which the connection sends no pings.
+func (z *zookeeper) dial(i int) (conn, error) { return z.connect(i, 2*time.Minute) }
 
 func (z *zookeeper) connect(i int, timeout time.Duration) (*zkConn, error) {
 	return z.resume(i, timeout, new(zkSession))
+}
+
+// connectPatiently repeats a handshake that a garbage collection or many other sessions have delayed.
+func (z *zookeeper) connectPatiently(i int, timeout time.Duration) (*zkConn, error) {
+	c, err := z.connect(i, timeout)
+	for tries := 0; tries < 20 && errors.Is(err, os.ErrDeadlineExceeded); tries++ {
+		c, err = z.connect(i, timeout)
+	}
+	return c, err
 }
 
 // zkSession is what a client needs to reconnect. The zero value asks for a new session.
