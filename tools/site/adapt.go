@@ -32,6 +32,9 @@ func place(file string) string {
 var (
 	fence      = regexp.MustCompile("^(\\s*```)(\\w*).*")
 	codeOrLink = regexp.MustCompile("`[^`]*`|\\]\\([^)\\s]+\\)")
+
+	// mdBook takes braces at the end of a heading for attributes, and would cut "GET /v1/locks/{id}" short.
+	endsInBraces = regexp.MustCompile(`^(#+ .*)\{(\w+)\}(\s*)$`)
 )
 
 // adapt returns the text of a page for the site.
@@ -43,6 +46,8 @@ func (s site) adapt(page, text string) string {
 		case fence.MatchString(line):
 			inBlock = !inBlock
 			line = fence.ReplaceAllString(line, "$1$2")
+		case !inBlock && endsInBraces.MatchString(line):
+			line = endsInBraces.ReplaceAllString(line, `$1\{$2\}$3`)
 		case !inBlock:
 			line = codeOrLink.ReplaceAllStringFunc(line, func(found string) string {
 				if target, ok := strings.CutPrefix(found, "]("); ok {

@@ -18,6 +18,7 @@ func TestAdapt(t *testing.T) {
 		{"docs/errors.md", "[x](../CHANGELOG.md#new)", "[x](project/CHANGELOG.md#new)"},
 		{"CHANGELOG.md", "[`x`](docs/errors.md#exit-codes)", "[`x`](../errors.md#exit-codes)"},
 		{"docs/errors.md", "[x](adr) [y](examples/holder.py)", "[x](adr/README.md) [y](examples/holder.py)"},
+		{"docs/errors.md", "### GET /{a}/b/{c}\n", "### GET /{a}/b/\\{c\\}\n"},
 		{"docs/errors.md", "[x](examples)", "[x](" + repository + "/tree/v1/docs/examples)"},
 		{"docs/errors.md", "[x](../bench/README.md#run)", "[x](" + repository + "/blob/v1/bench/README.md#run)"},
 		{"docs/errors.md", "[x](#b) [y](https://example.com/a) [z](missing.md)", "[x](#b) [y](https://example.com/a) [z](missing.md)"},
