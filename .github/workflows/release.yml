@@ -4,16 +4,25 @@ name: Release
 on:
   push:
     tags: ["v[0-9]*"]
+  # A tag can't be taken back, so the same checks can run before it exists. Such a run publishes nothing.
+  workflow_dispatch:
+    inputs:
+      version:
+        description: "The tag that this commit is to get, such as v0.7.0"
+        required: true
 
 permissions:
   contents: read
 
 env:
   IMAGE: ${{ vars.IMAGE }}
+  VERSION: ${{ inputs.version || github.ref_name }}
 
 jobs:
   tests:
     uses: ./.github/workflows/tests.yml
+    with:
+      no-skips: true
 
   build:
     runs-on: ubuntu-24.04
@@ -24,7 +33,7 @@ jobs:
           fetch-depth: 0 # with the resolver's tag
           persist-credentials: false
       - uses: ./.github/actions/setup
-      - run: .ci/as-root .ci/release "$GITHUB_REF_NAME" -image "$IMAGE"
+      - run: .ci/as-root .ci/release "$VERSION" -image "$IMAGE"
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: tested
@@ -33,11 +42,13 @@ jobs:
 
   # Only this job may write and sign, and it runs no test.
   publish:
+    if: github.event_name == 'push'
     needs: [tests, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
       contents: write # creates the draft of the release
+      packages: write # pushes the image, if IMAGE is in GitHub's own registry
       id-token: write # signs without a stored key
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
@@ -48,8 +59,9 @@ jobs:
         with:
           name: tested
           path: dist
-      - run: .ci/publish "$GITHUB_REF_NAME"
+      - run: .ci/publish "$VERSION"
         env:
           GH_TOKEN: ${{ github.token }}
-          REGISTRY_USER: ${{ secrets.REGISTRY_USER }}
-          REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD }}
+          # Only GitHub's own registry may get the token of this job.
+          REGISTRY_USER: ${{ startsWith(vars.IMAGE, 'ghcr.io/') && github.actor || secrets.REGISTRY_USER }}
+          REGISTRY_PASSWORD: ${{ startsWith(vars.IMAGE, 'ghcr.io/') && github.token || secrets.REGISTRY_PASSWORD }}

@@ -5,6 +5,10 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
+    inputs:
+      no-skips:
+        description: "Whether a skipped check is a failure"
+        type: boolean
 
 permissions:
   contents: read
@@ -23,4 +27,4 @@ jobs:
           fetch-depth: 0 # the tests of upgrades build earlier releases
           persist-credentials: false
       - uses: ./.github/actions/setup
-      - run: .ci/as-root .ci/run
+      - run: .ci/as-root env NO_SKIPS=${{ inputs.no-skips }} .ci/run

@@ -33,7 +33,7 @@ import (
 
 const (
 	root = "../.."
-	// The platform and version of docs/download.md.
+	// The platform of docs/install.md.
 	flags = "-platforms linux/amd64 -version v0.6.0 -image registry.example.com/coord"
 	base  = "coord_0.6.0_linux_amd64"
 )
@@ -133,11 +133,11 @@ func TestRelease(t *testing.T) {
 	t.Run("SBOM", func(t *testing.T) { testSBOM(t, files[base+".spdx.json"], archive["bin/coord"]) })
 	t.Run("site", func(t *testing.T) {
 		site := untar(gunzip(files["coord_0.6.0_manual.tar.gz"]))
-		page := site["coord_0.6.0_manual/download.html"]
+		page := site["coord_0.6.0_manual/install.html"]
 		if !bytes.Contains(page, []byte(signature)) {
-			t.Errorf("the site lacks the page of docs/download.md; it has %q", site.names())
+			t.Errorf("the site lacks the page of docs/install.md; it has %q", site.names())
 		}
-		if !bytes.Equal(archive[manualDir+"download.html"], page) || !bytes.Equal(debFiles(files)["usr/"+manualDir+"download.html"], page) {
+		if !bytes.Equal(archive[manualDir+"install.html"], page) || !bytes.Equal(debFiles(files)["usr/"+manualDir+"install.html"], page) {
 			t.Errorf("the archive or the deb lacks the site in %s", manualDir)
 		}
 	})
@@ -157,14 +157,33 @@ func buildInCopy(t *testing.T, command string) {
 	sh(t, dir, "umask 077; "+command, append(offline(t), "TZ=Asia/Tokyo", "GIT_DIR="+git, "GIT_WORK_TREE="+dir, "GIT_OPTIONAL_LOCKS=0")...)
 }
 
-// followManual runs the console blocks of docs/download.md, which verify a release, change a file, and see it refused.
+// tampering changes the archive, and then hides that in a new list. The checksum finds the first, and the signature the second.
+const tampering = "```console" + `
+$ echo >> coord_0.6.0_linux_amd64.tar.gz
+$ sha256sum --check --ignore-missing SHA256SUMS; echo "exit code $?"
+coord_0.6.0_linux_amd64.tar.gz: FAILED
+…
+exit code 1
+$ sha256sum coord_0.6.0_linux_amd64.tar.gz > SHA256SUMS
+$ cosign verify-blob --key cosign.pub --private-infrastructure --bundle SHA256SUMS.sigstore.json SHA256SUMS; echo "exit code $?"
+Error: failed to verify signature: …
+…
+exit code 1
+` + "```"
+
+// followManual runs the commands of docs/install.md that verify a release. Then it changes a file, and sees it refused.
 func followManual(t *testing.T, dir string) {
-	page := string(must(os.ReadFile(root + "/docs/download.md")))
+	_, page, _ := strings.Cut(string(must(os.ReadFile(root+"/docs/install.md"))), "\n## Download and verify a release\n")
+	page, _, _ = strings.Cut(page, "\n## ")
+	page += tampering
 	var all string
 	for _, block := range regexp.MustCompile("(?s)```console[^\n]*(\n.*?)\n```").FindAllStringSubmatch(page, -1) {
 		for _, step := range strings.Split(block[1], "\n$ ")[1:] {
 			command, want, _ := strings.Cut(step, "\n")
 			got := strings.TrimSpace(sh(t, dir, "set +e; "+command, offline(t)...))
+			if strings.HasPrefix(command, "cosign ") { // its releases differ in the warnings that come first
+				want = "…" + want
+			}
 			if !regexp.MustCompile("(?s)^" + strings.ReplaceAll(regexp.QuoteMeta(want), "…", ".*") + "$").MatchString(got) {
 				t.Errorf("%s printed\n%s\nbut the page shows\n%s", command, got, want)
 			}
