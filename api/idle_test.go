@@ -85,8 +85,8 @@ func TestIdleWorkersWriteNothing(t *testing.T) {
 
 		o.want(201, nil, "POST /v1/queues/x/items data")
 		o.pass(11 * time.Second)
-		// The push, the winner's lease and receipt, and for each of two losers a lease, a receipt, a place and a request session.
-		const most = 1 + 2 + 2*7 + 2
+		// The exact number depends on the race between the three members. Waking all workers would take several writes for each.
+		const most = workers / 2
 		if n := o.writes() - before; got.Load() != 1 || n > most {
 			o.Errorf("one item was received %d times, with %d writes; want once, with at most %d", got.Load(), n, most)
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/op"
@@ -66,6 +67,7 @@ func TestWokenRequestsShareResponse(t *testing.T) {
 				clients = append(clients, askFrom(b, host, target, test.accept))
 			}
 			b.write(set("/services/web/i0", strings.Repeat("x", frontend.LargeAnswer)))
+			time.Sleep(2 * pollInterval) // in virtual time; two clients may share a slot of the pacer by chance
 			synctest.Wait()
 			answers := b.s.frontend.Answers
 			used := answers.Usage().Used
