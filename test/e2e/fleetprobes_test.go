@@ -79,7 +79,7 @@ func (p *prober) get(ctx context.Context, path string) (string, bool) {
 	case limited.Err() != nil:
 		p.faults.add(failedProbe, path+" has timed out", 1)
 	case code == 0:
-		p.faults.add(failedProbe, path+" got no response", 1)
+		p.faults.add(failedProbe, path+" got no response: "+text, 1)
 	default:
 		p.faults.add(failedProbe, fmt.Sprint(path, " got ", code), 1)
 	}
