@@ -83,8 +83,6 @@ func TestLimitsOnAllPorts(t *testing.T) {
 			t.Parallel()
 			c := (&cluster{t: t, env: []string{"GOMEMLIMIT=160MiB", "COORD_MAX_DATA=1GiB"}, prepare: withZooKeeperPort(t)}).startMembers(t, 1)
 			if test.limits != "" {
-				// A new cluster is ready one write before it has the state version that high limits need.
-				pollUntil(t, "the state version", func() bool { return c.members[0].status(t).StateLevel > 1 })
 				c.members[0].must(t, "PUT", "/v1/cluster/limits", test.limits, nil)
 			}
 			ports := []port{zkPort{c}, httpPort{c}, newGoPort(c), commandPort{c}}

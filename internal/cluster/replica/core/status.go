@@ -69,6 +69,8 @@ func (c *Core) serves() (bool, string) {
 		return false, "no leader is known yet"
 	case !c.reads.serving:
 		return false, "catching up with the leader"
+	case c.upgrade.awaitsInitial():
+		return false, "the new cluster is choosing its state version"
 	case c.membership.joining():
 		return false, "joining the cluster: this member doesn't have its final role yet"
 	case c.lead == 0:

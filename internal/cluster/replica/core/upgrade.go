@@ -22,7 +22,7 @@ const DefaultRaiseAfter = 24 * time.Hour
 type upgrade struct {
 	c              *Core
 	newCluster     bool   // the cluster is new, and the version with which it starts isn't set yet
-	heldTicks      int    // ticks for which this leader has delayed clients until the version is set
+	waitedTicks    int    // ticks for which this member has known a leader, and waited for that version
 	supportedSince uint64 // Clock.Mono since when all connected members have supported a newer version; 0 if one doesn't
 	proposed       uint32 // the version that this leader has proposed
 }
@@ -62,8 +62,8 @@ func (u *upgrade) tick() {
 	if len(u.c.machine.Membership().Members) > 0 {
 		u.newCluster = false // a member that joins has an empty log too
 	}
-	if u.holdsRequests() {
-		u.heldTicks++
+	if u.awaitsInitial() {
+		u.waitedTicks++
 	}
 	switch common := u.common(); {
 	case common == 0:
@@ -141,10 +141,16 @@ func (u *upgrade) setInitial() {
 	}
 }
 
-// holdsRequests reports whether requests have to wait until the version of a new cluster is set. They wait for an election
-// timeout at most, in case a member is down.
+// awaitsInitial reports whether the version of a new cluster is about to be set. The member waits for an election timeout at most,
+// in case another one is down.
+func (u *upgrade) awaitsInitial() bool {
+	unset := u.newCluster && u.c.machine.Level() < u.c.cfg.MaxLevel
+	return unset && u.c.lead != 0 && u.waitedTicks < u.c.cfg.ElectionTicks
+}
+
+// holdsRequests reports whether requests have to wait until this leader has proposed the version of a new cluster.
 func (u *upgrade) holdsRequests() bool {
-	return u.newCluster && u.c.isLeader() && u.proposed == 0 && u.heldTicks < u.c.cfg.ElectionTicks
+	return u.awaitsInitial() && u.c.isLeader() && u.proposed == 0
 }
 
 // checkLevel stops the member if it doesn't support the version of the state.
