@@ -41,8 +41,6 @@ var metricName = regexp.MustCompile(`\bcoord_[a-z0-9_]+`)
 // TestAlertsAndDashboards: each metric that an alert or a dashboard names exists, each alert has its runbook, and promtool,
 // where it is installed, accepts the rules, their tests, and every expression of the dashboards.
 func TestAlertsAndDashboards(t *testing.T) {
-	testenv.Long(t)
-	testenv.NeedProcesses(t)
 	names := knownMetrics(t)
 	var expressions []string
 	for _, file := range glob(t, "../docs/grafana/*.json") {
@@ -110,6 +108,7 @@ func dashboardExpressions(t *testing.T, file string) (all []string) {
 
 // checkWithPromtool puts the dashboards' expressions into recording rules, with Grafana's variables filled in.
 func checkWithPromtool(t *testing.T, expressions []string) {
+	testenv.Long(t)
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {
 		t.Skip("promtool is not installed; it is part of Debian's package prometheus")

@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/op"
-	"github.com/coord-kv/coord/test/testenv"
 )
 
 var readRoot = &Request{Method: "GET", Path: "/v1/nodes/"}
@@ -82,7 +81,6 @@ func TestWithSingleAttempt(t *testing.T) {
 
 // TestBackup: Backup retries until a member sends. The download outlives the context, and Close ends it.
 func TestBackup(t *testing.T) {
-	testenv.Long(t)
 	proceed := make(chan struct{}, 1)
 	e := newEndpoint(t, trouble(http.StatusServiceUnavailable, op.Overloaded, op.Refused), func(w http.ResponseWriter, r *http.Request) {
 		for {

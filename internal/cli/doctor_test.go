@@ -480,6 +480,16 @@ func (d *drill) wipe(i int, list []peer.Member) {
 	time.Sleep(time.Minute)
 }
 
+// TestAutoReplace: a member with an empty directory takes its old seat without a command, and gets the data.
+func TestAutoReplace(t *testing.T) {
+	runDrill(t, 3, func(_ *drill, n *drillNode) { n.cfg.ReplaceAfter = time.Second }, func(d *drill) {
+		d.must("coord set /kept value")
+		d.wipe(2, d.nodes[2].cfg.Members)
+		d.startAll()
+		d.shows(d.shell("coord get /kept -e n3:7070"), "value")
+	})
+}
+
 // TestMajorityWiped: every endpoint leads to the restore, also with auto-replace, which can't work without a majority.
 func TestMajorityWiped(t *testing.T) {
 	runDrill(t, 3, func(_ *drill, n *drillNode) { n.cfg.ReplaceAfter = time.Second }, func(d *drill) {

@@ -51,9 +51,11 @@ func TestMayStopOneAtATime(t *testing.T) {
 
 // All machines run the command and then restart their member, at the same moment.
 func TestMayStopEverywhereAtOnce(t *testing.T) {
-	testenv.Long(t)
 	for _, members := range []int{1, 2, 3, 5} {
 		t.Run(fmt.Sprint(members), func(t *testing.T) {
+			if members != 3 {
+				testenv.Long(t)
+			}
 			runDrill(t, members, defaultTick, func(d *drill) {
 				var wg sync.WaitGroup
 				var away atomic.Int32

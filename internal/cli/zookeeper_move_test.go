@@ -8,12 +8,10 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestMoveCommands imports, restores and exports ZooKeeper's files, after each ordinary mistake.
 func TestMoveCommands(t *testing.T) {
-	testenv.Long(t)
 	dir := t.TempDir()
 	if err := os.CopyFS(dir+"/zk", os.DirFS("../cluster/zkmove/testdata")); err != nil {
 		t.Fatal(err)

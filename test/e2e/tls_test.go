@@ -11,12 +11,15 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/coord-kv/coord/internal/base/certs"
 	"github.com/coord-kv/coord/internal/cluster/peer"
+	"github.com/coord-kv/coord/internal/protocol/jute"
+	"github.com/coord-kv/coord/internal/protocol/zkclient"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
@@ -105,6 +108,40 @@ func (p *process) meetAs(ctx context.Context, name string, config *tls.Config) e
 // isAdmitted reports whether meetAs got past the check of the certificate. The cluster then finds that the directory is empty.
 func isAdmitted(err error) bool {
 	return err == nil || strings.Contains(err.Error(), "coord members replace")
+}
+
+// TestFurtherTLSPorts: a member with TLS also serves plain clients at plain-listen, and ZooKeeper's clients at zk-tls-listen.
+func TestFurtherTLSPorts(t *testing.T) {
+	t.Parallel()
+	dir := newCA(t)
+	plain := &process{name: "plain-listen", http: testenv.FreeAddr(t)}
+	zooKeeper := testenv.FreeAddr(t)
+	(&cluster{t: t, prepare: func(p *process) {
+		p.flags = []string{"--tls-dir", filepath.Join(dir, p.name), "--plain-listen", plain.http, "--zk-tls-listen", zooKeeper, "--zk-session-max", "1h"}
+		p.https = httpsClient(clientConfig(dir))
+	}}).startMembers(t, 1)
+	plain.must(t, "GET", "/v1/nodes/", "", nil)
+
+	var c *zkclient.Conn
+	pollUntil(t, "a session at zk-tls-listen", func() bool {
+		conn, err := tls.Dial("tcp", zooKeeper, clientConfig(dir+"/ops"))
+		if err != nil {
+			return false
+		}
+		conn.SetDeadline(time.Now().Add(2 * slowest))
+		c, err = zkclient.Connect(conn, withoutPings)
+		return err == nil
+	})
+	defer c.Close()
+	reply, _ := callZK(t, c, jute.OpWhoAmI, nil)
+	var identities []string
+	for range reply.Body.Int() {
+		scheme := reply.Body.String()
+		identities = append(identities, scheme+":"+reply.Body.String())
+	}
+	if !slices.Contains(identities, "x509:CN=ops") {
+		t.Errorf("whoAmI: %q, want x509:CN=ops among them", identities)
+	}
 }
 
 // TestTLSCluster: three members run with the files of coord tls init.
