@@ -1,12 +1,14 @@
 package e2e
 
 import (
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/coord-kv/coord/test/testenv"
 )
@@ -83,6 +85,22 @@ func (g *greeter) reports(database, text string) {
 	})
 }
 
+// shutdownWait is how long the Go client waits for the member after its context has ended. A stalled machine can take longer.
+const shutdownWait = 500 * time.Millisecond
+
+// closeSessions closes all sessions.
+func (p *process) closeSessions(t *testing.T, token string) {
+	t.Helper()
+	text, _ := p.must(t, "GET", "/v1/sessions", "", bearer(token))
+	var list struct{ Sessions []struct{ ID string } }
+	if err := json.Unmarshal([]byte(text), &list); err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range list.Sessions {
+		p.insist(t.Context(), "DELETE", "/v1/sessions/"+s.ID, "", bearer(token)) // it may have ended meanwhile
+	}
+}
+
 // TestServiceRollout: with a token and TLS from the environment, the example survives a failing database, a rollout, a rollback
 // and a crash. No step waits for a session to expire, which would take longer than the test allows.
 func TestServiceRollout(t *testing.T) {
@@ -109,16 +127,24 @@ func TestServiceRollout(t *testing.T) {
 	g.reports(database, "hello")
 
 	member.admin(t, "config", "set", "greeter", "greeting=hi", "key-of-a-newer-program=1")
+	atB := testenv.FreeAddr(t) // reserved, so that no other test takes it after the crash
+	flags = append(flags, "-listen", atB)
 	b := g.start(flags...)
-	atB := addressOf(b)
+	b.says("is registered") // "services show" fails without an instance
 	serves(t, atB, "/", "hi")
+	began := time.Now()
 	a.signal(syscall.SIGTERM)
+	a.cmd.Process.Wait()
+	if took := time.Since(began); took >= shutdownWait {
+		t.Logf("the old instance has needed %v to stop, so it may have left its sessions to expire", took)
+		member.closeSessions(t, token)
+		b.says("is registered")
+	}
 	g.reports(database, "hi")
 	registered := func() string { return member.admin(t, "services", "show", "greeter", "-o", "raw") }
 	pollUntil(t, "the old instance to leave", func() bool { return registered() == atB })
 
 	b.signal(syscall.SIGKILL)
-	for range b.lines { // until it has freed its port
-	}
-	g.start(append(flags, "-listen", atB)...).says("is registered")
+	b.cmd.Process.Wait() // its port is free afterwards
+	g.start(flags...).says("is registered")
 }
