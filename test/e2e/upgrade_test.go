@@ -54,6 +54,8 @@ func TestUpgrade(t *testing.T) {
 	}
 	c.sameState(r.stateVersion)
 	c.replace(n[0], old) // go back to the old release
+	// The command ignores a member that is down, and one that has just become ready may still count as such.
+	expectOutput(t, 0, "healthy", nil, binary, "status", "--wait", "healthy", "-e", n[1].http)
 	if out, err := c.upgradeAt(n[1]); newer && (err == nil || !strings.Contains(out, "n1")) {
 		t.Errorf("coord upgrade with an old member: %v\n%s", err, out)
 	}
@@ -102,7 +104,7 @@ func (c *cluster) replace(p *process, program string) {
 }
 
 func (c *cluster) upgradeAt(p *process) (string, error) {
-	out, err := exec.Command(binary, "upgrade", "-e", p.http).CombinedOutput()
+	out, err := exec.Command(binary, "upgrade", "--timeout", slowest.String(), "-e", p.http).CombinedOutput()
 	return string(out), err
 }
 
