@@ -17,10 +17,11 @@ type diary string
 func newDiary(t *testing.T) diary { return diary(filepath.Join(t.TempDir(), "diary")) }
 
 // worker returns the arguments for a program that prints its token, works until it gets SIGTERM, and takes a while to stop.
+// It opens the diary only once, because it may stop while the test's directory is being deleted.
 func (d diary) worker(name string) []string {
-	const script = `trap 'sleep 1; echo "$1 ends" >>"$0"; exit' TERM
-		echo "$1 begins" >>"$0"; echo "$COORD_FENCING_TOKEN"; while :; do sleep 0.05; done`
-	return []string{"--", "sh", "-c", script, string(d), name}
+	const script = `exec 3>>"$0"; trap 'sleep 1; echo "$1 ends" >&3; exit' TERM
+		echo "$1 begins" >&3; echo "$COORD_FENCING_TOKEN"; while :; do sleep 0.05; done`
+	return []string{"--grace", "1m", "--", "sh", "-c", script, string(d), name}
 }
 
 func (d diary) expect(t *testing.T, want ...string) {

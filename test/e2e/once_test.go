@@ -97,7 +97,8 @@ func TestOnceStalled(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
-	r := c.command("once", "report", "--at-most-once", "--", "sh", "-c", "trap 'echo stopped; exit 1' TERM; echo began; while :; do sleep 0.05; done")
+	r := c.command("once", "report", "--at-most-once", "--ttl", "45s", "--grace", "15s", "--",
+		"sh", "-c", "trap 'echo stopped; exit 1' TERM; "+holding)
 	r.line()
 	r.cmd.Process.Signal(syscall.SIGSTOP)
 	r.line()
