@@ -263,6 +263,7 @@ func (c *cluster) restart(m *machine, adjust func(*member.Config)) {
 	c.adjust = adjust
 	m.start()
 	c.settle(m)
+	synctest.Wait() // the member serves before all jobs of its start have finished
 }
 
 // After its first pass, a member reads its files once a day.
