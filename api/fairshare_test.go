@@ -33,6 +33,10 @@ func fillUp(p *frontend.Pool) (empty func()) {
 	}
 }
 
+func (f *fixture) hasNoConns() bool {
+	return metric(f.t, f.s, `coord_connections{transport="http"}`) == 0
+}
+
 // TestVitalRequestsPassLimits: whichever pool other clients have filled, probes, keep-alives, releases and the operator get through.
 // Each request has a new connection.
 func TestVitalRequestsPassLimits(t *testing.T) {
@@ -47,7 +51,7 @@ func TestVitalRequestsPassLimits(t *testing.T) {
 	} {
 		lease := f.leaseOf()
 		f.must("POST", "/v1/locks/"+name, "", lease...)
-		eventually(t, "the end of all connections", func() bool { return pools.Conns.Usage().Used == 0 })
+		eventually(t, "the end of all connections", f.hasNoConns) // also of those in spare places, whose requests count
 		empty := fill()
 		if r := f.send("PUT", "/v1/nodes/a", "x"); r.code() != "overloaded" {
 			t.Errorf("without %s, a write got %s %s", name, r.Status, r.body)
@@ -83,8 +87,9 @@ func TestSparePlaceWithTLS(t *testing.T) {
 	go f.s.ServeTLS(t.Context(), ln, &tls.Config{Certificates: []tls.Certificate{cert}})
 	defer fillUp(f.s.frontend.Conns)()
 	for _, http2 := range []bool{false, true} {
-		client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: http2}}
 		for path, want := range map[string]string{"/livez": "ok\n", "/v1/nodes/": "(option max-connections)", "/v1/ws": "(option max-connections)"} {
+			// A new one, because the previous one may not have noticed yet that its connection has ended.
+			client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: http2}}
 			r, err := client.Get("https://" + ln.Addr().String() + path)
 			if err != nil {
 				t.Fatal(err)
@@ -94,7 +99,7 @@ func TestSparePlaceWithTLS(t *testing.T) {
 			if !strings.Contains(string(body), want) {
 				t.Errorf("%s with %s got %s, want %q", path, r.Proto, body, want)
 			}
-			eventually(t, "the end of the connection", func() bool { return metric(t, f.s, `coord_connections{transport="http"}`) == 0 })
+			eventually(t, "the end of the connection", f.hasNoConns)
 		}
 	}
 }

@@ -259,15 +259,15 @@ func TestHandover(t *testing.T) {
 		next, _ = o.stay(nil, election+"?candidate=next&wait=5m&ttl=5m")
 		o.want(200, nil, election+"/transfer?to=next")
 		o.pass(10 * time.Second)
-		if next.status != 0 {
-			o.Fatalf("the next leader got %d before the old one had stopped", next.status)
+		if next.status.Load() != 0 {
+			o.Fatalf("the next leader got %d before the old one had stopped", next.status.Load())
 		}
 		return next
 	}
 	elected := func(o *outage, next *reply, after time.Duration) {
 		o.pass(after)
-		if next.status != 201 {
-			o.Fatalf("the next leader got %d", next.status)
+		if next.status.Load() != 201 {
+			o.Fatalf("the next leader got %d", next.status.Load())
 		}
 	}
 	inOutage(t, "it resigns", func(o *outage) {
@@ -303,8 +303,8 @@ func TestHandover(t *testing.T) {
 		o.pass(time.Minute)
 		next := transfer(o)
 		o.pass(40 * time.Second)
-		if next.status != 0 {
-			o.Fatalf("the next leader got %d within the grace period", next.status)
+		if next.status.Load() != 0 {
+			o.Fatalf("the next leader got %d within the grace period", next.status.Load())
 		}
 		elected(o, next, 13*time.Second)
 	})
@@ -334,8 +334,8 @@ func TestWriteEndsTerm(t *testing.T) {
 		next, _ := o.stay(nil, election)
 		o.want(200, nil, "PUT /v1/nodes/elections/x mistake")
 		o.pass(time.Second)
-		if told := <-ws.replies; told.Election == nil || next.status != 201 {
-			o.Errorf("the leader got %+v, and the next candidate %d", told, next.status)
+		if told := <-ws.replies; told.Election == nil || next.status.Load() != 201 {
+			o.Errorf("the leader got %+v, and the next candidate %d", told, next.status.Load())
 		}
 	})
 }

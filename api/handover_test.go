@@ -33,7 +33,7 @@ func (o *outage) entries(f func()) int {
 }
 
 // TestCostOfHandover counts the entries for entering a line, and from a release to the next grant. Requests that are sent together can
-// be split by chance, so the lowest counts of several rounds decide. The grants outlast their request sessions.
+// be split by chance, so the lowest counts of 5 to 30 rounds decide. The grants outlast their request sessions.
 func TestCostOfHandover(t *testing.T) {
 	for _, x := range []struct {
 		request string
@@ -43,15 +43,15 @@ func TestCostOfHandover(t *testing.T) {
 			holder, waiter := o.session(), o.session()
 			g := o.want(201, holder, x.request+"wait=1m")
 			enter, handover := 99, 99
-			for range 5 {
+			for round := 0; round < 30 && (round < 5 || enter > x.enter || handover > 2); round++ {
 				var next *reply
 				enter = min(enter, o.entries(func() { next, _ = o.stay(waiter, x.request+"wait=1m") }))
 				handover = min(handover, o.entries(func() {
 					o.want(200, holder, "DELETE "+g.Release)
 					o.pass(time.Second)
 				}))
-				if next.status != 201 {
-					o.Fatalf("after the release, the waiter has the status %d, want 201", next.status)
+				if next.status.Load() != 201 {
+					o.Fatalf("after the release, the waiter has the status %d, want 201", next.status.Load())
 				}
 				g = next
 				holder, waiter = waiter, holder

@@ -212,7 +212,7 @@ func TestHoldKeepsAlive(t *testing.T) {
 // TestHoldElection: an election is held the same way.
 func TestHoldElection(t *testing.T) {
 	f := newFixture(t)
-	a := f.follow(t, "/v1/elections/boss?hold&candidate=a")
+	a := f.follow(t, "/v1/elections/boss?hold&candidate=a&ttl=10m") // also its grace period, in real time
 	a.want("elected 3")
 	b := f.follow(t, "/v1/elections/boss?hold&candidate=b")
 	b.want("waiting 1")

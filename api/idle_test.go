@@ -109,8 +109,8 @@ func TestIdleWorkerKeepsLease(t *testing.T) {
 		o.pass(20 * time.Second)
 		o.want(200, s, "DELETE /v1/leases/"+s.Session)
 		o.pass(time.Second)
-		if first.status != http.StatusGone {
-			o.Errorf("after the end of its lease, a waiting request has the status %d, want 410", first.status)
+		if first.status.Load() != http.StatusGone {
+			o.Errorf("after the end of its lease, a waiting request has the status %d, want 410", first.status.Load())
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -41,7 +42,7 @@ func inOutage(t *testing.T, name string, test func(o *outage)) {
 
 // reply has the fields of the responses that these tests need. It also identifies a session.
 type reply struct {
-	status                    int
+	status                    atomic.Int32 // 0 while the request of stay waits; a test may look before the response comes
 	ID                        any
 	Session, Secret           string
 	Token, Renew, Release     string
@@ -95,7 +96,7 @@ func (o *outage) stay(in *reply, request string) (first *reply, hangUp func()) {
 		body := bufio.NewReader(resp.Body)
 		line, _ := body.ReadBytes('\n')
 		json.Unmarshal(line, first)
-		first.status = resp.StatusCode
+		first.status.Store(int32(resp.StatusCode))
 		io.Copy(io.Discard, body)
 	}()
 	o.pass(time.Second)
@@ -208,7 +209,7 @@ func TestOutageClosesSession(t *testing.T) {
 		waiter, _ := o.stay(nil, lock+"?wait=9m&ttl=10m")
 		o.Partition(o.bad)
 		o.pass(7 * time.Second)
-		if waiter.status != 503 {
+		if waiter.status.Load() != 503 {
 			o.Errorf("the waiter wasn't sent away: %+v", waiter)
 		}
 		o.pass(15 * time.Second)
