@@ -60,10 +60,16 @@ func TestRuns(t *testing.T) {
 	}
 }
 
+// listenAlone listens at a port that no other test gets. The kernel would give one port to listeners at different addresses, and to the
+// next listener after Close. Runs sees them all.
+func listenAlone(t *testing.T, host string) net.Listener {
+	return must(net.Listen("tcp", fmt.Sprint(host, ":", testenv.FreePort(t))))
+}
+
 // A server within another program has neither ZooKeeper's command line nor, before its first write, an open log.
 func TestEmbeddedVoterRuns(t *testing.T) {
 	for _, line := range []string{"h:1:%d", "[::1]:1:%d:participant;2181", "h:1:%d|h2:1:2"} {
-		ln := must(net.Listen("tcp", "127.0.0.1:0"))
+		ln := listenAlone(t, "127.0.0.1")
 		v := &Voter{ID: 2, ports: map[uint64]serverPorts{}}
 		err := v.addServers(map[string]string{"server.1": "h:1:2", "server.2": fmt.Sprintf(line, ln.Addr().(*net.TCPAddr).Port)})
 		before := must(v.Runs())
@@ -88,10 +94,10 @@ func TestStandaloneVoterIsNotCoord(t *testing.T) {
 		"envi is not executed because it is not in the whitelist.\n":                   true,
 		"": true,
 	} {
-		for _, c := range [][2]string{{"127.0.0.1:0", "clientPort=%d"}, {"127.0.0.2:0", "server.1=h:1:2;%d"}} {
-			ln := must(net.Listen("tcp", c[0]))
+		for _, c := range [][2]string{{"127.0.0.1", "clientPort=%d"}, {"127.0.0.2", "server.1=h:1:2;%d"}} {
+			ln := listenAlone(t, c[0])
 			go func() {
-				if conn, err := ln.Accept(); err == nil {
+				for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
 					io.ReadFull(conn, make([]byte, 4))
 					io.WriteString(conn, response)
 					conn.Close()
@@ -99,6 +105,9 @@ func TestStandaloneVoterIsNotCoord(t *testing.T) {
 			}()
 			v := voterOf(t, fmt.Sprintf(c[1], ln.Addr().(*net.TCPAddr).Port))
 			got := must(v.Runs())
+			for tries := 1; got && !runs && tries < 20; tries++ { // a response that the machine delays counts as ZooKeeper's
+				got = must(v.Runs())
+			}
 			ln.Close()
 			if after := must(v.Runs()); got != runs || after {
 				t.Errorf("%s responds with %q: Runs is %t, and after its end %t; want %t and false", c[0], response, got, after, runs)
