@@ -101,6 +101,7 @@ func TestSwappedDirectory(t *testing.T) {
 	x.cfg.Dir = dir
 	x.cfg.Disk = storage.Options{SegmentBytes: 16 << 10}
 	x.cfg.Replica.CheckpointBytes = 0
+	x.cfg.Replica.ElectionTicks = 1000 // linearizable reads end when a write has waited for ten election timeouts
 	c.start()
 	x.create("/before")
 	must(t, os.Rename(dir, dir+"-old"))
