@@ -42,6 +42,7 @@ func (f *fixture) hasNoConns() bool {
 func TestVitalRequestsPassLimits(t *testing.T) {
 	f := newFixture(t)
 	pools := f.s.frontend
+	f.must("PUT", "/v1/nodes/team", "")
 	for name, fill := range map[string]func() (empty func()){
 		"requests":    func() func() { return fillUp(pools.Requests) },
 		"uploads":     func() func() { return fillUp(pools.Uploads) },
@@ -56,14 +57,40 @@ func TestVitalRequestsPassLimits(t *testing.T) {
 		if r := f.send("PUT", "/v1/nodes/a", "x"); r.code() != "overloaded" {
 			t.Errorf("without %s, a write got %s %s", name, r.Status, r.body)
 		}
-		for _, path := range []string{"/livez", "/readyz", "/metrics", "/v1/cluster", "/v1/sessions"} {
+		f.must("PUT", "/v1/nodes/team?quota", `{"hard_count":10}`)
+		for _, path := range []string{"/livez", "/readyz", "/metrics", "/v1/cluster", "/v1/sessions", "/v1/quotas", "/v1/nodes/team?quota"} {
 			f.must("GET", path, "")
+		}
+		f.must("DELETE", "/v1/nodes/team?quota", "")
+		if r := f.send("POST", "/v1/cluster/level", ""); r.code() != "unsupported" { // the fixture has no state versions
+			t.Errorf("without %s, an upgrade got %s %s, want it to reach the backend", name, r.Status, r.body)
 		}
 		f.must("PUT", "/v1/cluster/limits", `{"session_max":"1h"}`)
 		f.must("PUT", "/v1/leases/"+strings.TrimPrefix(lease[0], "Coord-Session: ")+"/keepalive", "", lease[1])
 		f.must("DELETE", "/v1/locks/"+name, "", lease...)
 		empty()
 	}
+}
+
+// TestSparePlaceAndVariants: at the limit of connections, the route that the query selects decides whether a request is vital.
+func TestSparePlaceAndVariants(t *testing.T) {
+	f := newFixture(t)
+	defer fillUp(f.s.frontend.Conns)()
+	for _, target := range []string{"/v1/nodes/", "/v1/nodes/?quota=false", "/v1/nodes/?children", "/v1/nodes/?quota&%"} {
+		if r := f.send("GET", target, ""); r.code() != "overloaded" {
+			t.Errorf("GET %s got %s %s, want overloaded", target, r.Status, r.body)
+		}
+	}
+}
+
+// TestLeaveBarrierInSparePlace: a participant that can't leave would keep all others waiting.
+func TestLeaveBarrierInSparePlace(t *testing.T) {
+	f := newFixture(t)
+	lease := f.leaseOf()
+	f.must("POST", "/v1/barriers/step/enter?count=1", "", lease...)
+	eventually(t, "the end of all connections", func() bool { return f.s.frontend.Conns.Usage().Used == 0 })
+	defer fillUp(f.s.frontend.Conns)()
+	f.must("POST", "/v1/barriers/step/leave", "", lease...)
 }
 
 // TestVitalBodiesAreCounted: a client can't stall any number of bodies by sending them to a vital route.

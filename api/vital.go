@@ -5,19 +5,21 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/rest/bind"
 )
 
 // Vital requests get through at the limits on connections, requests and bodies: probes, keep-alives, releases, and the operator's
-// requests about members, limits and access.
+// requests about members, limits, quotas and access.
 // Refusing them would restart members, end sessions, and keep the overload from ending.
 
 // isVital reports whether the requests of a route are vital.
 func isVital(rt *route) bool {
 	others := []*spec.Info{
-		spec.BreakLock.Info, spec.LeaveGroup.Info, spec.DeregisterInstance.Info, spec.UpdateInstance.Info,
+		spec.BreakLock.Info, spec.LeaveGroup.Info, spec.LeaveBarrier.Info, spec.DeregisterInstance.Info, spec.UpdateInstance.Info,
 		spec.AckItem.Info, spec.ReturnItem.Info, spec.ReleaseItem.Info, spec.FailItem.Info,
 		spec.ShowMetrics.Info, spec.ShowVersion.Info, spec.ShowLog.Info, spec.WhoAmI.Info,
-		spec.ListSessions.Info, spec.ListLeases.Info,
+		spec.ListSessions.Info, spec.ListLeases.Info, spec.RaiseLevel.Info,
+		spec.ListQuotas.Info, spec.ReadQuota.Info, spec.PutQuota.Info, spec.DeleteQuota.Info,
 	}
 	families := []string{"health", "cluster", "limits", "set_limits", "access"}
 	return rt.unthrottled || slices.Contains(families, rt.name) || slices.Contains(others, rt.spec)
@@ -33,10 +35,20 @@ func (c *call) checkPlace() error {
 		return nil
 	}
 	c.setHeader("Connection", "close")
-	if c.checksHealth() || (c.route != nil && c.route.vital) {
+	if c.checksHealth() || c.selectsVital() {
 		return nil
 	}
 	return refusal
+}
+
+// selectsVital reports whether the route is vital, or the variant of it that the query selects, such as ?quota. It is for the time
+// before c.q is parsed.
+func (c *call) selectsVital() bool {
+	if c.route == nil {
+		return false
+	}
+	var q bind.Query
+	return c.route.vital || (q.Parse(c.r.URL.RawQuery) == nil && c.s.routes[c.match.Select(&q).Info].vital)
 }
 
 // count counts the request until releaseMemory is called.
