@@ -101,7 +101,7 @@ func New(c Config) *Frontend {
 	b := c.Budget
 	f := &Frontend{
 		Memory: &Pool{Name: "memory_bytes", Unit: "bytes for connections, watches and waiting requests", Total: b.Clients,
-			Advice: "close some, or give the member more memory"},
+			Advice: "give the member more memory"},
 
 		Conns:     &Pool{Name: "connections", Unit: "connections", Option: "max-connections", Total: min(count(c.Conns), b.Connections()), Max: int64(c.ConnsPerIP), MaxOption: "max-connections-per-ip", Rate: c.ConnRate},
 		Uploads:   &Pool{Name: "uploads", Unit: "requests with unfinished bodies", Option: "max-requests", Total: count(c.Requests)},
@@ -127,6 +127,12 @@ func New(c Config) *Frontend {
 		f.Conns: 0, f.Polls: pollBytes, f.Watches: watchBytes, f.ZooKeeperWatches: ZooKeeperWatchBytes, f.Notifications: 1,
 	} {
 		p.Memory, p.UnitBytes = f.Memory, bytes // a Listener knows the size of its connections
+	}
+	most := budget.For(b.Memory, budget.Options{Bodies: b.Memory / 2, Answers: b.Memory / 2}) // whatever the options say
+	for p, limit := range map[*Pool]int64{f.Conns: b.Connections(), f.Bodies: most.Bodies, f.Answers: most.Answers} {
+		if p.Total == limit {
+			p.Advice = "to raise it, give the member more memory"
+		}
 	}
 	f.OldStates = OldStates{Limit: b.OldStates, backend: c.Backend, log: c.Logger, readers: map[*reader]struct{}{}}
 	f.SetPressure(budget.Roomy)

@@ -160,3 +160,15 @@ func TestClientsBorrowFromData(t *testing.T) {
 		t.Errorf("under pressure, clients may have %d MiB, want only their own part", total/mib)
 	}
 }
+
+// TestRefusalNamesMemory: if the memory sets a limit, raising its option alone changes nothing, and the refusal says so.
+func TestRefusalNamesMemory(t *testing.T) {
+	for memory, want := range map[int64]bool{192 << 20: true, 8 << 30: false} {
+		f := New(Config{Budget: budget.Of(memory), Conns: 16_384, Logger: slog.New(slog.DiscardHandler), Refused: func(string) {}})
+		for _, p := range []*Pool{f.Conns, f.Bodies, f.Answers} {
+			if err := p.Take(leaking, p.Total); strings.Contains(err.Error(), "more memory") != want {
+				t.Errorf("with %d MiB, %s refuses with %v; want advice to add memory: %v", memory>>20, p.Name, err, want)
+			}
+		}
+	}
+}

@@ -17,7 +17,7 @@ type Pool struct {
 	Name   string // in metrics and the log
 	Unit   string // in messages, such as "open connections"
 	Option string // that sets the size; "" for none
-	Advice string // for a refused client, if there is no option
+	Advice string // how to enlarge the pool, if Option alone doesn't; "" for none
 	Total  int64
 	Max    int64 // for one client even if more is free; 0 for no such limit
 	Rate   int   // see delay; 0 for no limit
@@ -43,6 +43,8 @@ type Pool struct {
 	full   int64                // refusals because of the use of others
 	waits  int64                // of holders
 	logged time.Time            // when a client was last named in the log
+
+	loggedFull time.Time // when the log last said that the pool is full; not logged, because that line must not hide a leak
 
 	withheld int64 // the part of Total that only connections get
 	tight    bool  // because the member's memory is short
@@ -162,8 +164,8 @@ func (p *Pool) giveLocked(c Client, n int64) {
 // Refusal is the error for a client that can't have more of a pool.
 type Refusal struct {
 	Err *op.Error
-	// OwnUse says that the client would have more than an equal part. Otherwise it has to wait for other clients. HTTP needs
-	// the difference: a proxy that sees many answers 503 considers the member broken, which a single client must not cause.
+	// OwnUse says that the client would have more than an equal part and a modest one. Otherwise it has to wait for other clients.
+	// HTTP needs the difference: a proxy that sees many answers 503 considers the member broken, which a single client must not cause.
 	OwnUse bool
 }
 
@@ -171,6 +173,10 @@ func (r *Refusal) Error() string { return r.Err.Error() }
 
 // Unwrap returns Err.
 func (r *Refusal) Unwrap() error { return r.Err }
+
+// modestParts says which part of a pool is too small to be a leak. In a pool that a crowd of equal clients has filled, each of them
+// has about an equal part, so that alone would blame whichever comes last.
+const modestParts = 100
 
 // refuse counts and describes a refusal.
 func (p *Pool) refuse(c Client, n int64) error {
@@ -185,23 +191,21 @@ func (p *Pool) refuse(c Client, n int64) error {
 	if held == 0 {
 		clients++
 	}
-	equal := (p.sizeLocked() - p.withheld) / (clients + 1)
+	equal := (p.sizeLocked() - p.withheld) / min(clients+1, modestParts)
 	if p.Max > 0 {
 		equal = min(equal, p.Max)
 	}
 	own, log := held+n > equal, false
 	if own {
 		p.over++
-		log = p.mayLogLocked(time.Now())
+		log = mayLog(&p.logged, time.Now())
 	} else {
 		p.full++
+		log = mayLog(&p.loggedFull, time.Now())
 	}
 	p.mu.Unlock()
 	if p.Refused != nil {
 		p.Refused()
-	}
-	if log {
-		p.Logger.Warn("a client exceeds its per-client limit", "client", c.Value(), "resource", p.Name, "held", held, "share", share)
 	}
 	why := "other clients have used up the capacity, and leave %s a limit of %d %s at this member"
 	if own {
@@ -209,28 +213,45 @@ func (p *Pool) refuse(c Client, n int64) error {
 	}
 	e := op.Errorf(op.Overloaded, why, c.Value(), share, p.Unit)
 	e.Limit, e.Have = share, held+n
-	option := p.Option
-	if p.Max > 0 && share == p.Max {
-		option = p.MaxOption
+	if tight {
+		e.Detail += ", which has lowered its limits because its memory is nearly used up"
+	} else {
+		e.Detail += p.wayOut(share, own)
 	}
 	switch {
-	case tight:
-		e.Detail += ", which has lowered its limits because its memory is nearly used up"
-	case option != "":
-		e.Detail += " (option " + option + ")"
-	case p.Advice != "":
-		e.Detail += "; " + p.Advice
-	}
-	if log && p.Exceeded != nil {
-		p.Exceeded(e.Detail)
+	case log && own:
+		p.Logger.Warn("a client exceeds its per-client limit", "client", c.Value(), "resource", p.Name, "held", held, "share", share)
+		if p.Exceeded != nil {
+			p.Exceeded(e.Detail)
+		}
+	case log:
+		p.Logger.Warn("clients have used up a capacity, and further ones are refused", "resource", p.Name, "clients", clients, "error", e.Detail)
 	}
 	return &Refusal{Err: e, OwnUse: own}
 }
 
-func (p *Pool) mayLogLocked(now time.Time) bool {
-	may := now.Sub(p.logged) >= time.Minute
+// wayOut returns the end of a refusal's message, which says what raises the limit share.
+func (p *Pool) wayOut(share int64, own bool) string {
+	switch {
+	case p.MaxOption != "" && p.Max > 0 && share == p.Max:
+		return " (option " + p.MaxOption + ")"
+	case p.Option != "" && p.Advice != "":
+		return " (option " + p.Option + "); " + p.Advice
+	case p.Option != "":
+		return " (option " + p.Option + ")"
+	case p.Advice != "" && own:
+		return "; close some, or " + p.Advice
+	case p.Advice != "":
+		return "; " + p.Advice
+	}
+	return ""
+}
+
+// mayLog reports whether a minute has passed since last, and then sets it. The pool's lock must be held.
+func mayLog(last *time.Time, now time.Time) bool {
+	may := now.Sub(*last) >= time.Minute
 	if may {
-		p.logged = now
+		*last = now
 	}
 	return may
 }
@@ -249,7 +270,7 @@ func (p *Pool) delay(c Client, now time.Time) (wait time.Duration) {
 		ahead := max(0, p.due[c].Sub(now)) + time.Second/time.Duration(p.Rate)
 		p.due[c], wait = now.Add(ahead), max(0, ahead-burst)
 	}
-	log := wait > 0 && p.mayLogLocked(now)
+	log := wait > 0 && mayLog(&p.logged, now)
 	p.mu.Unlock()
 	if log {
 		p.Logger.Info("a client exceeds its rate, and has to wait", "client", c.Value(), "resource", p.Name, "rate", p.Rate)

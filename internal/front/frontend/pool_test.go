@@ -1,10 +1,13 @@
 package frontend
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/coord-kv/coord/op"
@@ -80,6 +83,34 @@ func TestShareRefusals(t *testing.T) {
 	}
 	if p.over == 0 || p.full == 0 {
 		t.Errorf("%d and %d refusals are counted", p.over, p.full)
+	}
+}
+
+// TestCrowdIsNoLeak: if many modest clients fill a pool, none of them is named as the cause, and the log says that the pool is full.
+// That line doesn't hide a client that leaks afterwards.
+func TestCrowdIsNoLeak(t *testing.T) {
+	var log strings.Builder
+	var causes []string
+	p := newPool(1000)
+	p.Logger, p.Advice = slog.New(slog.NewTextHandler(&log, nil)), "add things"
+	p.Exceeded = func(cause string) { causes = append(causes, cause) }
+	const crowd = 250
+	const connection, poll = 3, 4
+	for i := range crowd {
+		err := cmp.Or(p.Take(testClient(i), connection), p.Take(testClient(i), poll))
+		if r, ok := errors.AsType[*Refusal](err); ok && (r.OwnUse || !strings.HasSuffix(r.Err.Detail, "member; add things")) {
+			t.Fatalf("client %d got %v; want the use of others as the reason, and no advice to close something", i, err)
+		}
+	}
+	if len(causes) > 0 || !strings.Contains(log.String(), "clients have used up a capacity") {
+		t.Errorf("the causes are %q, and the log is %q; want only a line about the full pool", causes, &log)
+	}
+	for i := range crowd {
+		p.Give(testClient(i), p.held[testClient(i)])
+	}
+	takeAll(p, testClient(1))
+	if want := "192.0.2.1 has reached its per-client limit of 500 things at this member; close some, or add things"; !slices.Equal(causes, []string{want}) {
+		t.Errorf("after a leak, the causes are %q, want %q", causes, want)
 	}
 }
 
