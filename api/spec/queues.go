@@ -38,7 +38,8 @@ var (
 		Method: "POST", Path: "/v1/queues/{id}/receive", ID: "receiveItem", Headers: InSession,
 		Summary: "Receive the first item",
 		Detail: "No other consumer gets the item until it is acknowledged or returned, or the session ends. Without " +
-			"`Coord-Session`, a lease is made for the item. It ends after `ttl`, unless it is kept alive at `renew`.",
+			"`Coord-Session`, a lease is made for the item. It ends after `ttl`, unless it is kept alive at `renew`. " +
+			"If no item comes in time, the status is 204.",
 		Status: 201, Answer: "The item, and the token of this delivery.",
 		Also: Response{Status: 204, Answer: "There is no item, or none has come in time."},
 	})
