@@ -6,6 +6,7 @@ import (
 
 	"github.com/coord-kv/coord/api"
 	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/protocol/budget"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 )
 
@@ -16,7 +17,8 @@ const ownFiles = 256
 // maxConns returns the maximum number of connections of each member. may is the configured number, and files the limit
 // of open files, because each connection needs one. The second result is a message if the number had to be reduced,
 // otherwise "".
-func maxConns(may, members, files int) (int, string) {
+func maxConns(may, members, files int, b budget.Budget) (int, string) {
+	may = int(min(int64(may), b.Connections())) // beyond that, more files wouldn't help
 	room := max(files-ownFiles, files/2) / members
 	room = max(room-frontend.SparePlaces(room), room/2)
 	if may <= room {
@@ -30,7 +32,7 @@ func maxConns(may, members, files int) (int, string) {
 func (s *server) limitConns() {
 	l := &s.Options.Limits
 	all := 2 * cmp.Or(l.Conns, api.DefaultLimits().Conns) // see api.Limits
-	conns, why := maxConns(all, len(s.Members), openFiles())
+	conns, why := maxConns(all, len(s.Members), openFiles(), s.budget())
 	if why == "" {
 		return
 	}
