@@ -172,7 +172,7 @@ func (s *server) open(spec Member) (*running, error) {
 	}
 	c.Guard = api.NewGuard(c) // for all front ends, so that a client has one share whatever protocols it uses
 	r.frontend = c.Guard.Frontend()
-	r.frontend.ReportLeaks(spec.conditions)
+	r.frontend.ReportRefusals(spec.conditions)
 	for _, option := range s.loaded.BeyondBudget() { // a max-connections that limitConns has lowered stays within the budget
 		r.frontend.Exempt(option)
 	}

@@ -82,8 +82,8 @@ func (f *Frontend) Exempt(option string) {
 	}
 }
 
-// ReportLeaks raises a condition when a client is refused more of what it can keep for long. It must be called before the first use.
-func (f *Frontend) ReportLeaks(conditions *condition.List) {
+// ReportRefusals raises a condition when a client is refused more of what it can keep for long. It must be called before the first use.
+func (f *Frontend) ReportRefusals(conditions *condition.List) {
 	for _, p := range []*Pool{f.Memory, f.Polls, f.Watches} {
 		p.Exceeded = func(cause string) { conditions.Raise(condition.ShareUsedUp, "", cause) }
 	}

@@ -72,7 +72,7 @@ func TestLeakEndsAtMemory(t *testing.T) {
 
 func TestLeakIsACondition(t *testing.T) {
 	f, conditions := small(), condition.NewList(slog.New(slog.DiscardHandler))
-	f.ReportLeaks(conditions)
+	f.ReportRefusals(conditions)
 	_, err := leak(f.Polls, 0)
 	if got := conditions.Current(); len(got) != 1 || !strings.Contains(err.Error(), got[0].Cause) {
 		t.Errorf("after %v, the conditions are %v; want one with that cause", err, got)

@@ -33,7 +33,7 @@ type Pool struct {
 
 	Logger   *slog.Logger
 	Refused  func()             // counts a refusal; may be nil
-	Exceeded func(cause string) // is called at most once a minute, if a client is refused for its own use; may be nil
+	Exceeded func(cause string) // is called with the refusals that the log names; may be nil
 
 	mu     sync.Mutex
 	used   int64
@@ -221,11 +221,11 @@ func (p *Pool) refuse(c Client, n int64) error {
 	switch {
 	case log && own:
 		p.Logger.Warn("a client exceeds its per-client limit", "client", c.Value(), "resource", p.Name, "held", held, "share", share)
-		if p.Exceeded != nil {
-			p.Exceeded(e.Detail)
-		}
 	case log:
 		p.Logger.Warn("clients have used up a capacity, and further ones are refused", "resource", p.Name, "clients", clients, "error", e.Detail)
+	}
+	if log && p.Exceeded != nil {
+		p.Exceeded(e.Detail)
 	}
 	return &Refusal{Err: e, OwnUse: own}
 }

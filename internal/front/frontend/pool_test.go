@@ -102,9 +102,10 @@ func TestCrowdIsNoLeak(t *testing.T) {
 			t.Fatalf("client %d got %v; want the use of others as the reason, and no advice to close something", i, err)
 		}
 	}
-	if len(causes) > 0 || !strings.Contains(log.String(), "clients have used up a capacity") {
-		t.Errorf("the causes are %q, and the log is %q; want only a line about the full pool", causes, &log)
+	if len(causes) != 1 || !strings.HasPrefix(causes[0], "other clients") || !strings.Contains(log.String(), "clients have used up a capacity") {
+		t.Errorf("the causes are %q, and the log is %q; want only the full pool in both", causes, &log)
 	}
+	causes = nil
 	for i := range crowd {
 		p.Give(testClient(i), p.held[testClient(i)])
 	}

@@ -201,7 +201,7 @@ var (
 	})
 	NoRoomForFailover = define(Kind{
 		ID: "failover", Name: "watches", Severity: Note, Problem: "this member has so many clients that the others may lack room for them after a loss",
-		Repair: "add memory, raise the option that the cause names, or spread the clients over more members",
+		Repair: "add memory, raise the option if the cause names one, or spread the clients over more members",
 	})
 	MemoryHoldsUpgrade = define(Kind{
 		ID: "memory-upgrade", Name: "memory", Severity: Warning, Early: true,
@@ -290,8 +290,8 @@ var (
 	})
 	ShareUsedUp = define(Kind{
 		ID: "watches-share", Name: "watches", Severity: Warning, Lasts: 10 * time.Minute,
-		Problem: "a client was refused a connection, a watch, an event stream or a waiting request, because it has too many",
-		Repair:  "stop the client if it leaks them; otherwise add memory, raise the option that the cause names, or spread the clients over more members",
+		Problem: "a client was refused a connection, a watch, an event stream or a waiting request, because it or all clients together have too many",
+		Repair:  "stop a client that leaks them; otherwise add memory, raise the option if the cause names one, or spread the clients over more members",
 	})
 	ZooKeeperLimitStrikes = define(Kind{
 		Name: "zookeeper-limit", Severity: Warning, Lasts: 5 * time.Minute, Problem: "ZooKeeper's clients keep meeting a limit",
