@@ -108,7 +108,7 @@ func TestMetricNames(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got != string(want) {
-		t.Errorf("the metrics are not those of %s:\n%s", golden, got)
+		t.Errorf("the metrics are not those of %s; run tools/generate, and read the difference with git diff", golden)
 	}
 	problems, err := promlint.NewWithMetricFamilies(families).Lint()
 	if err != nil || len(problems) > 0 {
