@@ -1,6 +1,7 @@
 package api_test
 
 import (
+	"fmt"
 	"io"
 	"regexp"
 	"strconv"
@@ -73,16 +74,23 @@ func TestCostOfHandover(t *testing.T) {
 	})
 }
 
-// TestReleaseTakesOneReadRound: its reads share one confirmation by the leader.
-func TestReleaseTakesOneReadRound(t *testing.T) {
-	inOutage(t, "lock", func(o *outage) {
-		const reads = `coord_raft_read_index_duration_seconds_count`
+// TestReadRoundsOfRelease: a member that knows the token asks the leader nothing before the write. Otherwise the reads share one confirmation.
+func TestReadRoundsOfRelease(t *testing.T) {
+	inOutage(t, "at the leader", func(o *outage) {
 		s := o.session()
-		g := o.want(201, s, lock)
-		before := o.metric(reads)
-		o.want(200, s, "DELETE "+g.Release)
-		if n := o.metric(reads) - before; n != 1 {
-			o.Errorf("a release takes %d ReadIndex rounds, want 1", n)
+		wantRounds := func(want int, request string) {
+			const reads = `coord_raft_read_index_duration_seconds_count`
+			before := o.metric(reads)
+			o.want(200, s, request)
+			if n := o.metric(reads) - before; n != want {
+				o.Errorf("%s takes %d ReadIndex rounds, want %d", request, n, want)
+			}
 		}
+		wantRounds(0, "DELETE "+o.want(201, s, lock).Release)
+		o.want(201, s, lock)
+		wantRounds(1, "DELETE /v1/locks/x")
+		o.want(201, nil, "POST /v1/queues/x/items data")
+		item := o.want(201, s, "POST /v1/queues/x/receive")
+		wantRounds(0, fmt.Sprintf("DELETE /v1/queues/x/items/%v?token=%s", item.ID, item.Token))
 	})
 }

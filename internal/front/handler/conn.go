@@ -109,8 +109,8 @@ func (c *Conn) Read(ctx context.Context, o op.Op, ro op.ReadOptions) (*op.Result
 }
 
 // Ephemerals returns the session's ephemeral nodes in a directory.
-func (c *Conn) Ephemerals(ctx context.Context, dir string) ([]string, error) {
-	v, err := c.view(ctx, op.ReadOptions{Level: op.Linearizable})
+func (c *Conn) Ephemerals(ctx context.Context, dir string, ro op.ReadOptions) ([]string, error) {
+	v, err := c.view(ctx, ro)
 	if err != nil {
 		return nil, err
 	}

@@ -149,8 +149,8 @@ func settleItem(
 	how string, settle func(*queue.Queue, context.Context, string, op.Zxid) error,
 ) func(context.Context, Request, *queue.Queue, *spec.Receipt) (*spec.Settled, error) {
 	return func(ctx context.Context, x Request, q *queue.Queue, in *spec.Receipt) (*spec.Settled, error) {
-		session, err := q.Claimant(ctx, in.Item, in.Token, op.ReadOptions{Level: op.Linearizable}) // none if this is a retry
-		if !is(err, op.NotHolder) {                                                                // the condition of the write alone would also accept a higher token
+		session, err := claimant(ctx, q, in) // none if this is a retry
+		if !is(err, op.NotHolder) {          // the condition of the write alone would also accept a higher token
 			err = settle(q, ctx, in.Item, in.Token)
 		}
 		err = attempt.Excuse(ctx, x, err, op.NotHolder)
@@ -166,6 +166,14 @@ func settleItem(
 		}
 		return &spec.Settled{Queue: in.Name, ID: in.Item, Settled: how}, nil
 	}
+}
+
+// claimant takes a round trip only if this member doesn't know the claim. If it does, the write fails if the claim has ended since.
+func claimant(ctx context.Context, q *queue.Queue, in *spec.Receipt) (op.SessionID, error) {
+	if session, err := q.Claimant(ctx, in.Item, in.Token, op.ReadOptions{Level: op.Eventual}); err == nil {
+		return session, nil
+	}
+	return q.Claimant(ctx, in.Item, in.Token, op.ReadOptions{Level: op.Linearizable})
 }
 
 func failItem(ctx context.Context, x Request, q *queue.Queue, in *spec.Failure) (*spec.Settled, error) {

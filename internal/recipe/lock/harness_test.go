@@ -153,7 +153,11 @@ type conn struct {
 	last  op.Zxid         // zxid after its latest request
 	calls map[op.Verb]int // number of calls by verb
 	nodes int             // number of nodes read
+
+	behind *fsm.View // the state of a member that lags, until it has to catch up; may be nil
 }
+
+var _ Owner = (*conn)(nil)
 
 // sharedSession is common to all connections of a session.
 type sharedSession struct {
@@ -218,11 +222,19 @@ func (c *conn) Do(_ context.Context, o op.Op) (*op.Result, error) {
 	return res, nil
 }
 
-func (c *conn) Read(_ context.Context, o op.Op, _ op.ReadOptions) (*op.Result, error) {
+func (c *conn) view(ro op.ReadOptions) *fsm.View {
+	if c.behind != nil && ro.Level == op.Eventual {
+		return c.behind
+	}
+	c.behind = nil
+	return c.w.machine.View()
+}
+
+func (c *conn) Read(_ context.Context, o op.Op, ro op.ReadOptions) (*op.Result, error) {
 	if err := c.began(o); err != nil {
 		return nil, err
 	}
-	res := c.w.machine.View().Read(o, nil)
+	res := c.view(ro).Read(o, nil)
 	c.nodes += max(1, len(res.Nodes))
 	if res.Err != nil {
 		return nil, res.Err
@@ -231,8 +243,8 @@ func (c *conn) Read(_ context.Context, o op.Op, _ op.ReadOptions) (*op.Result, e
 }
 
 // Ephemerals returns the session's nodes in a directory, like a connection inside the server.
-func (c *conn) Ephemerals(_ context.Context, dir string) ([]string, error) {
-	s, _ := c.w.machine.View().Session(c.id)
+func (c *conn) Ephemerals(_ context.Context, dir string, ro op.ReadOptions) ([]string, error) {
+	s, _ := c.view(ro).Session(c.id)
 	return slices.Collect(s.EphemeralsIn(dir)), nil
 }
 

@@ -12,9 +12,9 @@ import (
 
 // Owner is a Conn that can list the nodes of its session. With other Conns, all nodes of a directory are searched.
 type Owner interface {
-	// Ephemerals returns the paths of the session's ephemeral nodes that are children of dir. It is linearizable, and later reads of
-	// any level see no older state.
-	Ephemerals(ctx context.Context, dir string) ([]string, error)
+	// Ephemerals returns the paths of the session's ephemeral nodes that are children of dir. Later reads of any level see no
+	// older state.
+	Ephemerals(ctx context.Context, dir string, ro op.ReadOptions) ([]string, error)
 }
 
 // caughtUp returns the Conn for the reads that follow ephemerals. Those of an Owner need no round trip to the leader each.
@@ -80,7 +80,11 @@ func (l *waitQueue) stillHolds(ctx context.Context, name string, granted func() 
 
 // Own returns the participants of the lock or election in dir that belong to the session of c.
 func Own(ctx context.Context, c recipe.Conn, dir string) (holders, waiters []Participant, err error) {
-	paths, err := ephemerals(ctx, c, dir)
+	return own(ctx, c, dir, linearizable)
+}
+
+func own(ctx context.Context, c recipe.Conn, dir string, ro op.ReadOptions) (holders, waiters []Participant, err error) {
+	paths, err := ephemerals(ctx, c, dir, ro)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -124,9 +128,9 @@ func holds(name string, rank *op.RankInfo) bool {
 	return int(rank.Position) < max(1, locknode.Slots(name))
 }
 
-func ephemerals(ctx context.Context, c recipe.Conn, dir string) (paths []string, err error) {
+func ephemerals(ctx context.Context, c recipe.Conn, dir string, ro op.ReadOptions) (paths []string, err error) {
 	if o, ok := c.(Owner); ok {
-		return o.Ephemerals(ctx, dir)
+		return o.Ephemerals(ctx, dir, ro)
 	}
 	for n, err := range recipe.Children(ctx, c, dir) {
 		switch {
@@ -143,11 +147,33 @@ func ephemerals(ctx context.Context, c recipe.Conn, dir string) (paths []string,
 // Held returns the grant of a lock that the session holds, for a program that has stored only the token. Token 0 means
 // the only grant of the session. The error is not_holder, or bad_request if the session has several.
 func Held(ctx context.Context, c recipe.Conn, name string, token op.Zxid) (*Grant, error) {
+	return held(ctx, c, name, token, linearizable)
+}
+
+// Release releases the grant that Held returns, and returns its token.
+//
+// With a token, it first looks for the grant in the member's own state, which saves each handover a round trip. That state may be
+// behind. If the grant has ended since, the write fails; if it isn't there yet, or lacks its record, Held decides.
+func Release(ctx context.Context, c recipe.Conn, name string, token op.Zxid) (op.Zxid, error) {
+	if token != 0 {
+		g, err := held(ctx, c, name, token, op.ReadOptions{Level: op.Eventual})
+		if err == nil && g.record != "" {
+			return token, g.Release(ctx)
+		}
+	}
+	g, err := Held(ctx, c, name, token)
+	if err != nil {
+		return 0, err
+	}
+	return g.Token, g.Release(ctx)
+}
+
+func held(ctx context.Context, c recipe.Conn, name string, token op.Zxid, ro op.ReadOptions) (*Grant, error) {
 	dir, err := recipe.Dir(recipe.LocksDir, name)
 	if err != nil {
 		return nil, err
 	}
-	holders, _, err := Own(ctx, c, dir)
+	holders, _, err := own(ctx, c, dir, ro)
 	if err != nil {
 		return nil, err
 	}
