@@ -205,7 +205,9 @@ func link(t *testing.T, target string, isCut func() bool) string {
 	return ln.Addr().String()
 }
 
-const smallVolume = 48 << 20
+// smallVolume leaves the healthy members ample room. Otherwise the leader would drop its log and send a snapshot, which frees the full
+// member's disk before its holders' sessions end.
+const smallVolume = 96 << 20
 
 // startOnSmallVolumes starts three members, each of which sees a small file system of its own at the same path.
 func startOnSmallVolumes(t *testing.T) (c *cluster, volume string) {
