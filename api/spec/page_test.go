@@ -51,7 +51,7 @@ type page struct {
 	answers   map[reflect.Type]bool
 	order     []reflect.Type
 	described anchors               // the entries that the page has so far
-	objects   []object              // likewise
+	objects   []object              // the objects that it has so far
 	written   map[string]*spec.Info // the routes so far, by their titles
 }
 

@@ -102,7 +102,7 @@ func (g *Group) create(ctx context.Context, id string, data []byte) (Member, err
 	return Member{}, err
 }
 
-// update changes or replaces an existing member.
+// update changes or replaces an existing member. With anew, it also replaces the session's own member, which gives it a new token.
 func (g *Group) update(ctx context.Context, id string, data []byte, replace, anew bool) (Member, error) {
 	m, err := g.Member(ctx, id, op.ReadOptions{Level: op.Linearizable})
 	if err != nil {
