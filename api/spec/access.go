@@ -47,7 +47,7 @@ var (
 	})
 	PutAccount = newRoute[AccountSettings, Account](Info{
 		Method: "PUT", Path: "/v1/accounts/{id}", ID: "putAccount", Needs: Administrator, Headers: administering,
-		Summary: "Create an account, or set its rate", Detail: "A new account has no tokens and no rights.", Answer: "The account.",
+		Summary: "Create an account, or set its rate", Detail: "A new account has no tokens and no permissions.", Answer: "The account.",
 	})
 	DeleteAccount = newRoute[AccountName, DeletedName](Info{
 		Method: "DELETE", Path: "/v1/accounts/{id}", ID: "deleteAccount", Needs: Administrator, Headers: administering,
@@ -71,7 +71,7 @@ var (
 	})
 	ReadRule = newRoute[RuleQuery, Rights](Info{
 		Method: "GET", Path: "/v1/rules/{path}", ID: "readRule", Needs: Administrator, Headers: Reading,
-		Summary: "Show the rule that applies to a path, and what an identity may do there", Answer: "The rule and the rights.",
+		Summary: "Show the rule that applies to a path, and what an identity may do there", Answer: "The rule and the permissions.",
 	})
 	PutRule = newRoute[RuleSettings, Rule](Info{
 		Method: "PUT", Path: "/v1/rules/{path}", ID: "putRule", Needs: Administrator, Headers: administering,
@@ -192,7 +192,7 @@ type IssuedToken struct {
 // RuleSettings has the parameters of PutRule.
 type RuleSettings struct {
 	NodePath
-	ACL ACL `json:"acl" in:"body" required:"true" doc:"who may do what; c and d are the rights to create and delete a node itself"`
+	ACL ACL `json:"acl" in:"body" required:"true" doc:"who may do what; c and d are the permissions to create and delete a node itself"`
 }
 
 // RuleQuery has the parameters of ReadRule.

@@ -9,7 +9,7 @@ import (
 var UndoSubtree = newRoute[Undo, UndoLine](Info{
 	Method: "POST", Path: "/v1/undo/{path}", ID: "undoSubtree", Group: "nodes",
 	Summary: "Bring back deleted nodes, or restore a subtree to an earlier state",
-	Detail: "The member reads its journal, and writes with the rights of the caller. It checks the limits first. A large undo takes several " +
+	Detail: "The member reads its journal, and writes with the permissions of the caller. It checks the limits first. A large undo takes several " +
 		"transactions, and the same request continues one that was interrupted. Without `compared`, a repetition also takes back what " +
 		"clients have done since. **Status 200 doesn't mean success:** the last line says how the undo has ended.",
 	Answer: "A stream with one such object in each line, at least every few seconds.", Formats: []string{"application/x-ndjson"},

@@ -34,13 +34,13 @@ const listRulesCommand = "coord rules ls"
 // namedRights are the usual sets of permissions, with their letters in the order of the server's answers.
 var namedRights = map[string]spec.Perms{"read": "r", "write": "cdrw", "admin": "cdrwa"}
 
-// parseGrant reads WHO=RIGHT. The subject of a certificate and the hash of a password contain "=" too.
+// parseGrant reads WHO=PERMISSION. The subject of a certificate and the hash of a password contain "=" too.
 func parseGrant(arg string) (spec.ACLEntry, error) {
 	at := strings.LastIndexByte(arg, '=')
 	right := strings.ToLower(strings.TrimSpace(arg[at+1:]))
 	perms, ok := cmp.Or(namedRights[right], spec.Perms(right)).Parse()
 	if at <= 0 || !ok || perms == 0 || (namedRights[right] == "" && len(right) != len(perms.String())) { // "add" isn't a and d
-		return spec.ACLEntry{}, fmt.Errorf("%q is not WHO=RIGHT, such as shop=write; the rights are read, write, admin, or letters of cdrwa", arg)
+		return spec.ACLEntry{}, fmt.Errorf("%q is not WHO=PERMISSION, such as shop=write; the permissions are read, write, admin, or letters of cdrwa", arg)
 	}
 	who := spec.ParseIdentity(arg[:at])
 	return spec.ACLEntry{Scheme: who.Scheme, ID: who.ID, Perms: spec.Perms(perms.String())}, nil
@@ -66,20 +66,20 @@ func grants(acl spec.ACL) string {
 
 func setRule(g *command.Globals) *cobra.Command {
 	return g.WithFlags(&cobra.Command{
-		Use:   "set PATH WHO=RIGHT...",
+		Use:   "set PATH WHO=PERMISSION...",
 		Short: "Set the rule of a path, replacing the one that it has",
 		Long: `Set the rule of a path, replacing the one that it has. The path needn't exist. A lock, a queue or another recipe is
 protected by the rule of its node, such as /locks/nightly or /queues/jobs.
 
 WHO is an account, anyone, ip:ADDRESS[/BITS], digest:NAME:HASH, sasl:NAME on the ZooKeeper port, or a certificate:
-x509:SUBJECT as openssl or Java prints it, x509:URI:NAME or x509:DNS:NAME. RIGHT is one of these, or letters:
+x509:SUBJECT as openssl or Java prints it, x509:URI:NAME or x509:DNS:NAME. PERMISSION is one of these, or letters:
 
   read   r      read and watch
   write  cdrw   also create, delete and write; this is what recipes need
   admin  cdrwa  also set ACLs and quotas; on /, everything everywhere`,
 		Example: "  coord rules set / ops=admin\n  coord rules set /app shop=write anyone=read\n  coord rules set /locks/deploy x509:CN=ci=write",
 		Args: func(c *cobra.Command, args []string) error {
-			return positional("path", "first WHO=RIGHT, such as shop=write,")(c, args[:min(len(args), 2)])
+			return positional("path", "first WHO=PERMISSION, such as shop=write,")(c, args[:min(len(args), 2)])
 		},
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			if err := command.CheckPath(a.Cmd, args[0]); err != nil {
