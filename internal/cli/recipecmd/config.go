@@ -22,7 +22,6 @@ import (
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/manual"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
-	"github.com/coord-kv/coord/op"
 )
 
 func newConfig(g *command.Globals) *cobra.Command {
@@ -458,24 +457,19 @@ Exit code 3: the version is no longer stored.`,
 		Example: "  coord config rollback shop 3 -m '50 was too much'\n  coord config rollback shop 3 --key limit",
 		Args:    appArgs(0, 1, ""),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) (err error) {
-			n := int64(0)
+			in := &spec.ConfigRollback{AppName: spec.AppName{App: args[0]}, Keys: keys, ConfigAuthor: o.by(a)}
 			if len(args) == 2 {
-				n, err = versionArg(a.Cmd, args[1])
+				in.Version, err = versionArg(a.Cmd, args[1])
 			} else {
-				n, err = previousVersion(ctx, a, args[0])
+				// This only explains a missing version. The member chooses the version, so that a
+				// repetition with the same key is the same request.
+				_, err = previousVersion(ctx, a, args[0])
 			}
 			if err != nil {
 				return err
 			}
-			in := &spec.ConfigRollback{AppName: spec.AppName{App: args[0]}, Keys: keys, ConfigAuthor: o.by(a)}
+
 			return o.commit(ctx, a, args[0], func(w command.WriteOptions) (*spec.ConfigVersion, *coord.Answer, error) {
-				if len(args) == 1 { // the member chooses the version, so that a repetition with the same key is the same request
-					v, answer, err := coord.Ask(ctx, a.Client, spec.RollBackConfig, in, w.Header())
-					if !errors.Is(err, &coord.Error{Code: op.BadRequest}) { // members of release 0.6 need the version
-						return v, answer, err
-					}
-				}
-				in.Version = n
 				return coord.Ask(ctx, a.Client, spec.RollBackConfig, in, w.Header())
 			})
 		}),

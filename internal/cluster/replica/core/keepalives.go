@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/op/wire"
 	"github.com/coord-kv/coord/session"
@@ -211,7 +210,7 @@ func (l *keepalives) report(sessions iter.Seq[op.SessionID], urgent bool) {
 		return
 	}
 	kind := FrameKeepAlives
-	if urgent && l.c.machine.Level() >= stateversion.UrgentKeepAlives {
+	if urgent {
 		kind = FrameUrgentKeepAlives
 	}
 	l.c.send(l.c.lead, true, kind, appendReport(nil, l.next, l.entries(reported)))
