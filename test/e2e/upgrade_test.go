@@ -31,6 +31,7 @@ var releases = []release{
 	{"0.4", 4, 12, true},
 	{"0.5", 5, 12, true},
 	{"0.6", 6, 12, true},
+	{"0.7", 7, 12, true},
 }
 
 // TestUpgrade upgrades a cluster of the last release one member at a time while clients write, goes back with one member, and
@@ -69,15 +70,25 @@ func TestUpgrade(t *testing.T) {
 	load.check(n[1])
 	c.sameState(int(fsm.MaxLevel))
 	expectCommandsWork(t, old, n[0])
-	if !newer {
+
+	if newer {
+		c.expectStateTooNew(n[0], old)
 		return
 	}
+	// Without a new state version, nothing ends the way back.
+	c.replace(n[0], old)
+	load.check(n[0])
+	c.sameState(r.stateVersion)
+}
 
-	n[0].terminate()
-	n[0].program = old
-	c.start(n[0])
-	if err := n[0].cmd.Wait(); err == nil || !strings.Contains(n[0].log.String(), "newer") {
-		t.Errorf("the old release starts on a state that it doesn't support, or gives no reason: %v", err)
+// expectStateTooNew restarts a member with a release that lacks the version of its state.
+func (c *cluster) expectStateTooNew(p *process, program string) {
+	c.t.Helper()
+	p.terminate()
+	p.program = program
+	c.start(p)
+	if err := p.cmd.Wait(); err == nil || !strings.Contains(p.log.String(), "newer") {
+		c.t.Errorf("the old release starts on a state that it doesn't support, or gives no reason: %v", err)
 	}
 }
 

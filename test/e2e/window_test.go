@@ -75,20 +75,31 @@ func TestOlderReleases(t *testing.T) {
 	}
 }
 
-// TestOlderReleasesState: for a day after their upgrade, members of the last release have the state version of the one before.
+// TestOlderReleasesState: for a day after their upgrade, members of the last release have the state
+// version of the one before. New commands and a new member work with them, also while it rises.
 func TestOlderReleasesState(t *testing.T) {
 	testenv.Long(t)
 	before, last := releases[len(releases)-2], releases[len(releases)-1]
-	c := startRelease(t, before, before.build(t))
+	oldest := before.build(t)
+	c := startRelease(t, before, oldest)
 	program := last.build(t)
 	for _, p := range c.members {
 		c.replace(p, program)
 	}
 	c.sameState(before.stateVersion)
-	p := c.members[0]
+
+	p, newest := c.members[0], c.members[1]
 	expectCommandsWork(t, binary, p)
+	c.replace(newest, binary)
+	expectCommandsWork(t, binary, newest)
+	c.sameState(before.stateVersion)
+
 	expectOutput(t, 0, "may stop", nil, binary, "members", "may-stop", "-e", "unix:"+p.dir+"/admin.sock")
 	expectOutput(t, 0, fmt.Sprint("the state has version ", last.stateVersion), nil, binary, "upgrade", "-e", p.http)
+	c.sameState(last.stateVersion)
+	if before.stateVersion < last.stateVersion {
+		c.expectStateTooNew(newest, oldest)
+	}
 }
 
 // startRelease starts three members at the state version of their release. TestOldData has a state with every kind of node.
