@@ -49,6 +49,7 @@ var namedByReleases = map[string][]string{
 	"app-config.md":                       {"coord config"},
 	"backup.md":                           {"coord restore", "--data-dir"},
 	"backup.md#when-the-majority-is-lost": {"--data-dir"},
+	"coming-from.md":                      {"rename"},
 	"configuration.md":                    {"data-dir"},
 	"discovery.md":                        {"coord services"},
 	"export.md":                           {"coord import", "format"},

@@ -38,7 +38,7 @@ to administer the root node.`,
 				a.Out.JSON(answer.Body)
 				return nil
 			}
-			a.Out.Line("the state has version %d; an older release can't start any more", u.StateLevel)
+			a.Out.Line("the state has version %d; a release without that version can't start any more", u.StateLevel)
 			if len(u.Down) > 0 {
 				a.Out.Line("down: %s; start with this release or a newer one", strings.Join(u.Down, ", "))
 			}
