@@ -20,7 +20,7 @@
 //	```go                      if it begins with "package main", as a program in the module that the page has created; the tests
 //	                           of package coord check other blocks
 //
-// `go get` installs this checkout as the latest release of coord.
+// A module that replaces coord with ../coord finds this checkout there.
 //
 // If a response has a status of 400 or above, a comment must begin with this status ("# 412: …"), and each such comment
 // needs a response. `curl -N` is stopped after it has printed something, or all lines that the page shows.

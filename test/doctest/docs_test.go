@@ -128,8 +128,8 @@ func (p *page) run(b block) {
 	case b.mark != "":
 		p.t.Errorf("line %d: unknown kind of block: %q", b.line, b.mark)
 	case b.language == "sh":
-		if strings.Contains(b.text, "go get ") {
-			p.env = goGet(p.t)
+		if strings.Contains(b.text, "=../"+cloneName) {
+			p.provideClone()
 		}
 		p.serve()
 		out, err := p.shell(b.text, 1)
@@ -233,6 +233,7 @@ func (p *page) shell(script string, lines int) (string, error) {
 // program runs a Go program in the module that the page has created.
 func (p *page) program(b block) {
 	made, _ := filepath.Glob(filepath.Join(p.dir, "*", "go.mod"))
+	made = slices.DeleteFunc(made, func(file string) bool { return filepath.Base(filepath.Dir(file)) == cloneName })
 	if len(made) != 1 {
 		p.t.Fatalf("line %d: the page must have one module, but has %q", b.line, made)
 	}
@@ -240,7 +241,7 @@ func (p *page) program(b block) {
 	if err := os.WriteFile(filepath.Join(dir, "main.go"), []byte(b.text), 0o600); err != nil {
 		p.t.Fatal(err)
 	}
-	if out, err := p.shell("cd "+dir+" && go run .", 1); err != nil {
+	if out, err := p.shell("cd "+dir+" && go mod tidy && go run .", 1); err != nil {
 		p.t.Errorf("line %d: %v\n%s", b.line, err, out)
 	}
 	checkRequired(p.t, dir)
