@@ -119,45 +119,99 @@ func (e *Election) Campaign(ctx context.Context) (*Term, error) {
 // client can't prove any more that it is the leader. lead should then return soon, and Run campaigns again. Run ignores
 // what lead returned in this case.
 //
+// Run also campaigns again after a step-down: a call of Term.Resign by lead or another goroutine.
+//
 // Run resigns and returns in these cases:
 //
 //   - lead returns while it is still the leader: Run returns lead's error.
+//   - lead resigns with its own context and fails, as with a deferred Resign: Run returns lead's
+//     error. context.Canceled, ErrNotLeader and coord.ErrStaleToken are no failures here.
 //   - ctx ends: Run returns its cause.
 //   - The session ends: Run returns coord.ErrSessionExpired or coord.ErrClosed.
 func (e *Election) Run(ctx context.Context, lead func(ctx context.Context, term *Term) error) error {
+	_, err := e.run(ctx, lead)
+	return err
+}
+
+// outcome says how a term has ended.
+type outcome int
+
+const (
+	interrupted       outcome = iota // the function's result doesn't count
+	returned                         // the function has returned while it was the leader
+	failedAndResigned                // the function has resigned, and returned an error of its own
+)
+
+// run is Run. The outcome is interrupted unless the error is the result of lead.
+func (e *Election) run(ctx context.Context, lead func(context.Context, *Term) error) (outcome, error) {
 	for {
 		t, err := e.Campaign(ctx)
 		if err != nil {
-			return err
+			return interrupted, err
 		}
-		lost, err := t.lead(ctx, lead)
+
+		how, err := t.lead(ctx, lead)
 		switch {
 		case e.s.Context().Err() != nil:
-			return context.Cause(e.s.Context())
+			return interrupted, context.Cause(e.s.Context())
 		case ctx.Err() != nil:
-			return context.Cause(ctx)
-		case !lost:
-			return err
+			return interrupted, context.Cause(ctx)
+		case how != interrupted:
+			return how, err
 		}
 	}
 }
 
-// lead calls f and then resigns. It reports whether the term was already lost.
-func (t *Term) lead(ctx context.Context, f func(context.Context, *Term) error) (lost bool, err error) {
-	within, cancel := t.hold.Within(ctx)
+// lead calls f, and ends the term, also if f panics.
+func (t *Term) lead(ctx context.Context, f func(context.Context, *Term) error) (how outcome, err error) {
+	within, cancel := t.hold.Within(context.WithValue(ctx, leading{t}, true))
 	defer cancel()
-	defer func() {
-		if t.resigned.Load() { // f has done it
-			lost = t.won.Transferred()
-			return
-		}
-		resigned := t.Resign(ctx)
-		lost = errors.Is(resigned, ErrNotLeader) || t.won.Transferred()
-		if !lost && resigned != nil {
-			err = errors.Join(err, fmt.Errorf("couldn't resign: %w", resigned))
-		}
-	}()
-	return false, f(within, t)
+	defer func() { how, err = t.finish(ctx, err) }()
+
+	return returned, f(within, t)
+}
+
+// leading is a key in the context of the function that runs in this term.
+type leading struct{ *Term }
+
+// finish ends the term after its function has returned this result.
+func (t *Term) finish(ctx context.Context, result error) (outcome, error) {
+	if r := t.resignation.Load(); r != nil {
+		return t.afterResign(ctx, r, result), result
+	}
+
+	err := t.Resign(ctx)
+	switch {
+	case errors.Is(err, ErrNotLeader), t.won.Transferred():
+		return interrupted, result
+	case err != nil:
+		return returned, errors.Join(result, fmt.Errorf("couldn't resign: %w", err))
+	}
+	return returned, result
+}
+
+// afterResign is finish for a term whose Resign was called before the function returned. It waits
+// for that call, so that neither the result of the call nor the outcome depends on a race.
+func (t *Term) afterResign(ctx context.Context, r *resignation, result error) outcome {
+	late, stop := background.Graced(ctx)
+	defer stop()
+	select {
+	case <-r.done:
+	case <-late.Done():
+		return interrupted
+	}
+
+	if r.err != nil {
+		_ = t.Resign(ctx) // if the term outlasts this too, the next campaign reports it
+		return interrupted
+	}
+
+	causedByResign := errors.Is(result, context.Canceled) || errors.Is(result, ErrNotLeader) ||
+		errors.Is(result, coord.ErrStaleToken)
+	if result == nil || causedByResign || !r.byFunction || t.won.Transferred() {
+		return interrupted
+	}
+	return failedAndResigned
 }
 
 // Term is the time for which a candidate is the leader, until it resigns or loses the leadership.
@@ -167,7 +221,14 @@ type Term struct {
 	won   *lock.Term
 	hold  *hold.Hold
 
-	resigned atomic.Bool // a call of Resign has ended the term
+	resignation atomic.Pointer[resignation] // nil until Resign is called
+}
+
+// resignation is the first call of a term's Resign.
+type resignation struct {
+	byFunction bool          // the call has the context of the function of Run or Keep
+	done       chan struct{} // closed when err is set
+	err        error
 }
 
 // Candidate returns the id of the leader.
@@ -186,11 +247,13 @@ func (t *Term) Context() context.Context { return t.hold.Context() }
 //
 // Call Resign also after the context has ended, once the work has stopped: after a Transfer, the next leader waits for it.
 func (t *Term) Resign(ctx context.Context) error {
-	err := t.hold.Release(ctx, t.won.Resign)
-	if err == nil {
-		t.resigned.Store(true)
-	}
-	return err
+	// The call is recorded before the context ends, so Run knows why its function has returned.
+	r := &resignation{byFunction: ctx.Value(leading{t}) != nil, done: make(chan struct{})}
+	t.resignation.CompareAndSwap(nil, r)
+	defer close(r.done)
+
+	r.err = t.hold.Release(ctx, t.won.Resign)
+	return r.err
 }
 
 // Via is a *coord.Client or a *coord.Session.

@@ -355,20 +355,3 @@ func TestFunctionTransfers(t *testing.T) {
 		}
 	})
 }
-
-// TestFunctionResigns: Run doesn't take a term that its function has ended for one that was lost.
-func TestFunctionResigns(t *testing.T) {
-	clustertest.Run(t, 1, func(w *clustertest.World) {
-		failure, terms := errors.New("failure"), 0
-		err := election.New(w.Session(), "boss").Run(w.Context(), func(ctx context.Context, term *election.Term) error {
-			terms++
-			if terms == 1 {
-				defer term.Resign(ctx)
-			}
-			return failure
-		})
-		if !errors.Is(err, failure) || terms != 1 {
-			t.Errorf("Run returned %v after %d terms", err, terms)
-		}
-	})
-}

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/base/wakeup"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/lock"
 )
 
@@ -19,15 +21,21 @@ func RetryAfter(pause time.Duration) Option { return func(c *lock.Candidacy) { c
 // candidate. Keep returns when ctx ends, when lead returns while it is still the leader, or with an error of Campaign or
 // coord.Keeper.Run.
 //
-// So one error of lead ends Keep, whose error then wraps it. A service should use RetryAfter.
+// So one error of lead ends Keep, which returns that error as it is. A service should use
+// RetryAfter. A step-down with Term.Resign never ends Keep, whatever lead returns after it. If Run
+// would return that error, k reports it as a gap.
 func Keep(ctx context.Context, k *coord.Keeper, name string, lead func(ctx context.Context, term *Term) error, opts ...Option) error {
 	var notBefore time.Time
+	var failure error // of lead; Run still begins again after some errors
+	var log *slog.Logger
+
 	err := k.Run(ctx, func(ctx context.Context, s *coord.Session, ready func()) error {
 		if pause := time.Until(notBefore); pause > 0 {
 			if err := wakeup.Sleep(ctx, pause); err != nil {
 				return err
 			}
 		}
+
 		e := New(s, name, opts...)
 		waiting := e.c.Waiting
 		e.c.Waiting = func(ahead int) {
@@ -36,28 +44,30 @@ func Keep(ctx context.Context, k *coord.Keeper, name string, lead func(ctx conte
 				waiting(ahead)
 			}
 		}
-		err := e.Run(ctx, func(ctx context.Context, term *Term) error {
+
+		var result error
+		how, err := e.run(ctx, func(ctx context.Context, term *Term) error {
 			ready()
-			if err := lead(ctx, term); err != nil {
-				return &leadError{err}
-			}
-			return nil
+			result = lead(ctx, term)
+			return result
 		})
-		if _, failed := errors.AsType[*leadError](err); failed && e.c.Retry != nil {
+		switch {
+		case how == interrupted || result == nil:
+			return err
+		case e.c.Retry != nil:
 			notBefore = time.Now().Add(*e.c.Retry)
-			_ = s.Close(ctx) // Run reports err and begins again, and the next session ends this one if necessary
+		case how == returned:
+			failure, log = result, recipe.Log(s.Conn())
+			return err
 		}
-		return err
+
+		_ = s.Close(ctx) // Run reports err and begins again, and the next session ends this one if necessary
+		return fmt.Errorf("the leader's function has failed: %w", err)
 	})
-	if _, failed := errors.AsType[*leadError](err); failed {
-		return fmt.Errorf("%w; to campaign again after an error, use election.RetryAfter", err)
+
+	if failure != nil && errors.Is(err, failure) {
+		log.Warn("the leader's function has failed; to campaign again after an error, use election.RetryAfter",
+			"election", name, "error", failure)
 	}
 	return err
 }
-
-// leadError tells the errors of Keep's function from those of the campaign.
-type leadError struct{ err error }
-
-func (e *leadError) Error() string { return "the leader's function has failed: " + e.err.Error() }
-
-func (e *leadError) Unwrap() error { return e.err }

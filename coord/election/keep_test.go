@@ -3,6 +3,7 @@ package election_test
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -16,11 +17,21 @@ import (
 
 var errDatabase = errors.New("the database is down")
 
+// TestErrorEndsKeep: Keep returns the very error of its function, and the log names the option.
 func TestErrorEndsKeep(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {
-		err := election.Keep(w.Context(), w.Cluster.Client(w).Keeper(nil), "boss", func(context.Context, *election.Term) error { return errDatabase })
-		if !errors.Is(err, errDatabase) || !strings.Contains(err.Error(), "election.RetryAfter") {
-			w.Errorf("Keep: %v; want the function's error, and the option", err)
+		var log strings.Builder
+		warnings := slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})
+		c := w.Cluster.Client(w, coord.WithLogger(slog.New(warnings)))
+
+		fail := func(context.Context, *election.Term) error { return errDatabase }
+		if err := election.Keep(w.Context(), c.Keeper(nil), "boss", fail); err != errDatabase {
+			w.Errorf("Keep: %v; want the function's error, not wrapped", err)
+		}
+
+		c.Close()
+		if !strings.Contains(log.String(), "election.RetryAfter") {
+			w.Errorf("the log is %q; want it to name election.RetryAfter", log.String())
 		}
 	})
 }
