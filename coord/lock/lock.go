@@ -177,12 +177,15 @@ func (m *Mutex) held(g *lock.Grant, scoped bool) (*Held, error) {
 // Do waits for the Do of another goroutine, also with the same session and owner. A Do or Lock with f's context, or one
 // derived from it, returns ErrHeld if it would have to wait for f. So does a Do while the same session and owner hold the
 // lock by Lock.
+//
+// To let a goroutine that f starts wait for f, give it another Owner, and context.WithoutCancel of
+// f's context. A call with another Owner also waits if its context has a deadline of its own.
 func (m *Mutex) Do(ctx context.Context, f func(ctx context.Context, token coord.Token) error) (err error) {
 	h, err := m.take(ctx, m.acquiring(ctx, true), true)
 	if err != nil {
 		return err
 	}
-	within, cancel := h.hold.Within(m.enclose(ctx, h))
+	within, cancel := m.enclose(ctx, h)
 	defer cancel()
 	defer func() {
 		switch lost := h.Unlock(ctx); {

@@ -3,7 +3,6 @@ package lock
 import (
 	"cmp"
 	"context"
-	"slices"
 	"sync"
 
 	"github.com/coord-kv/coord/coord"
@@ -17,21 +16,14 @@ import (
 
 // acquiring returns how to acquire the lock: without waiting, if the call could wait for its own caller.
 func (m *Mutex) acquiring(ctx context.Context, scoped bool) taking {
-	enclosing, _ := ctx.Value(m.place()).([]*Held)
-	held := 0
-	for _, h := range enclosing {
-		if h.Context().Err() == nil {
-			held++
-		}
-	}
 	reads := readers.has(m.reader(false)) || (!scoped && readers.has(m.reader(true)))
-	if reads || held >= max(1, m.spec.Slots) {
+	if reads || len(m.enclosing(ctx)) >= max(1, m.spec.Slots) {
 		return (*lock.Lock).Try
 	}
 	return (*lock.Lock).Acquire
 }
 
-// place is a lock in a session. The context of Do has the grants of all enclosing calls under this key.
+// place is a lock in a session. The context of Do has all enclosing scopes under this key.
 type place struct {
 	s   *coord.Session
 	dir string
@@ -42,11 +34,42 @@ func (m *Mutex) place() place {
 	return place{m.s, dir}
 }
 
-// enclose returns the context of a function that runs under h.
-func (m *Mutex) enclose(ctx context.Context, h *Held) context.Context {
-	enclosing, _ := ctx.Value(m.place()).([]*Held)
-	return context.WithValue(ctx, m.place(), append(slices.Clip(enclosing), h))
+// scope is a function that runs under Do.
+type scope struct {
+	held  *Held
+	owner string
+	ctx   context.Context // ends when the function's context does
 }
+
+// enclose returns the context of a function that runs under h, derived from ctx.
+func (m *Mutex) enclose(ctx context.Context, h *Held) (context.Context, context.CancelFunc) {
+	within, cancel := h.hold.Within(ctx)
+	scopes := append(m.enclosing(ctx), scope{h, m.owner(), within})
+	return context.WithValue(within, m.place(), scopes), cancel
+}
+
+// enclosing returns the functions that hold the lock, and in which a call with ctx may be nested.
+func (m *Mutex) enclosing(ctx context.Context) (scopes []scope) {
+	all, _ := ctx.Value(m.place()).([]scope)
+	for _, s := range all {
+		independent := s.owner != m.owner() && s.mayWait(ctx)
+		if s.held.Context().Err() == nil && !independent {
+			scopes = append(scopes, s)
+		}
+	}
+	return scopes
+}
+
+// mayWait reports whether a call of another owner may wait for the function. A goroutine that is to
+// outlast the function uses context.WithoutCancel, often with a timeout. Such a context can't be
+// told from that of a nested call with a timeout, but the deadline ends the wait of that call.
+func (s scope) mayWait(ctx context.Context) bool {
+	own, limited := ctx.Deadline()
+	inherited, _ := s.ctx.Deadline()
+	return ctx.Done() == nil || (limited && !own.Equal(inherited))
+}
+
+func (m *Mutex) owner() string { return cmp.Or(m.spec.Owner, m.s.ID()) }
 
 // reader is an owner of read locks. scoped says that it holds them by Do.
 type reader struct {
@@ -56,7 +79,7 @@ type reader struct {
 }
 
 func (m *Mutex) reader(scoped bool) reader {
-	return reader{m.place(), cmp.Or(m.spec.Owner, m.s.ID()), scoped}
+	return reader{m.place(), m.owner(), scoped}
 }
 
 // readers has the read locks that the process holds.

@@ -47,6 +47,74 @@ func TestNestedCalls(t *testing.T) {
 	})
 }
 
+// TestGoroutineOfDo: a goroutine that f starts waits for f if it has another owner, and a context
+// that may outlast f.
+func TestGoroutineOfDo(t *testing.T) {
+	type derivation func(context.Context) (context.Context, context.CancelFunc)
+	same := func(ctx context.Context) (context.Context, context.CancelFunc) { return ctx, func() {} }
+	detached := func(ctx context.Context) (context.Context, context.CancelFunc) {
+		return context.WithoutCancel(ctx), func() {}
+	}
+	detachedWithLimit := func(ctx context.Context) (context.Context, context.CancelFunc) {
+		return context.WithTimeout(context.WithoutCancel(ctx), time.Hour)
+	}
+
+	type kind func(s *coord.Session, owner string) *lock.Mutex
+	writer := func(s *coord.Session, owner string) *lock.Mutex { return lock.New(s, "x", lock.Owner(owner)) }
+	reader := func(s *coord.Session, owner string) *lock.Mutex {
+		return lock.NewRW(s, "x", lock.Owner(owner)).Reader()
+	}
+	slot := func(s *coord.Session, owner string) *lock.Mutex {
+		return lock.NewSemaphore(s, "x", 1, lock.Owner(owner))
+	}
+
+	for _, c := range []struct {
+		name         string
+		outer, inner kind
+		owner        string // of the goroutine; that of f is "f"
+		derive       derivation
+		byLock       bool
+		want         error
+	}{
+		{name: "detached", outer: writer, inner: writer, owner: "g", derive: detached},
+		{name: "detached, with a time limit", outer: writer, inner: writer, owner: "g", derive: detachedWithLimit},
+		{name: "Lock instead of Do", outer: writer, inner: writer, owner: "g", derive: detached, byLock: true},
+		{name: "a writer behind a reader", outer: reader, inner: writer, owner: "g", derive: detached},
+		{name: "a reader behind a writer", outer: writer, inner: reader, owner: "g", derive: detached},
+		{name: "a semaphore", outer: slot, inner: slot, owner: "g", derive: detached},
+		{name: "the same owner", outer: writer, inner: writer, owner: "f", derive: detached, want: lock.ErrHeld},
+		{name: "the context of f", outer: writer, inner: writer, owner: "g", derive: same, want: lock.ErrHeld},
+		{name: "a child of that context", outer: writer, inner: writer, owner: "g", derive: context.WithCancel, want: lock.ErrHeld},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			clustertest.Run(t, 1, func(w *clustertest.World) {
+				s, got := w.Session(), make(chan error, 1)
+				acquire := func(ctx context.Context) (err error) {
+					ctx, cancel := c.derive(ctx)
+					defer cancel()
+					if c.byLock {
+						_, err = c.inner(s, c.owner).Lock(ctx)
+						return err
+					}
+					return c.inner(s, c.owner).Do(ctx, func(context.Context, coord.Token) error { return nil })
+				}
+
+				err := c.outer(s, "f").Do(w.Context(), func(ctx context.Context, _ coord.Token) error {
+					go func() { got <- acquire(ctx) }()
+					time.Sleep(time.Second) // virtual
+					if waits := len(got) == 0; waits != (c.want == nil) {
+						w.Errorf("the goroutine waits for f: %t; want %t", waits, !waits)
+					}
+					return nil
+				})
+				if inner := <-got; err != nil || !errors.Is(inner, c.want) {
+					w.Errorf("Do: %v, and in the goroutine: %v; want nil and %v", err, inner, c.want)
+				}
+			})
+		})
+	}
+}
+
 // TestSecondReaderCannotUpgrade: without Do, a reader can't wait for the write lock either, until it has unlocked.
 func TestSecondReaderCannotUpgrade(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {
