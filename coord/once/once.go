@@ -143,9 +143,18 @@ func (r *Run) end(ctx context.Context, status string, failed bool) error {
 	})
 }
 
+// abandon ends the run as unfinished, without a record.
+func (r *Run) abandon(ctx context.Context) error {
+	return background.Finish(ctx, r.s.Conn(), func(ctx context.Context) error {
+		return r.held.GiveUp(func() error { return r.r.Abandon(ctx) })
+	})
+}
+
 // Do starts a run and calls f. f's context ends with ctx, and when the run is lost. If f returns an error, so does
 // Do, and the next client starts the job again, also in this period. Except with AtMostOnce, the same holds if f panics,
-// or returns an error after its context has ended.
+// or returns an error after its context has ended. With AtMostOnce, such an error leaves the run
+// unfinished, as the end of the session does, so Last doesn't report it.
+//
 // The error is ErrDone or ErrRunning if the job must not be started now.
 func (o *Once) Do(ctx context.Context, f func(context.Context) error) (err error) {
 	run, err := o.Begin(ctx)
@@ -155,10 +164,21 @@ func (o *Once) Do(ctx context.Context, f func(context.Context) error) (err error
 	defer run.held.Close()
 	within, cancel := hold.Within(ctx, run.Context())
 	defer cancel()
+
 	status, failed := "panic", !o.conf.atMostOnce
-	defer func() { err = errors.Join(err, run.end(ctx, status, failed)) }()
+	stopped := false
+	defer func() {
+		// A record would either let the job start again, or show it as done.
+		if stopped && o.conf.atMostOnce {
+			err = errors.Join(err, run.abandon(ctx))
+			return
+		}
+		err = errors.Join(err, run.end(ctx, status, failed))
+	}()
+
 	if err := f(within); err != nil {
-		status, failed = err.Error(), !o.conf.atMostOnce || within.Err() == nil
+		status, failed = err.Error(), true
+		stopped = within.Err() != nil
 		return err
 	}
 	status, failed = "ok", false

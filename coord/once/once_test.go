@@ -9,6 +9,7 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/internal/clustertest"
 	"github.com/coord-kv/coord/coord/once"
+	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
@@ -85,26 +86,60 @@ func TestDeath(t *testing.T) {
 	})
 }
 
-// TestCutShort: with AtMostOnce, a run whose context has ended uses up its period.
+// TestCutShort: with AtMostOnce, a run whose context has ended is unfinished, and uses up its
+// period. Without the option, it has failed.
 func TestCutShort(t *testing.T) {
-	clustertest.Run(t, 1, func(w *clustertest.World) {
-		for name, want := range map[string]error{"retried": nil, "given-up": once.ErrDone} {
-			var opts []once.Option
-			if want != nil {
-				opts = append(opts, once.AtMostOnce())
-			}
-			job := once.New(w.Session(), name, time.Hour, opts...)
-			ctx, cancel := context.WithCancel(w.Context())
-			err := job.Do(ctx, func(ctx context.Context) error {
-				cancel()
-				return ctx.Err()
+	atMostOnce := []once.Option{once.AtMostOnce()}
+	for _, c := range []struct {
+		name        string
+		first, next []once.Option
+		wantRecord  bool // of a failed run; otherwise there is none
+		wantNext    error
+	}{
+		{name: "by default", wantRecord: true},
+		{name: "at most once", first: atMostOnce, next: atMostOnce, wantNext: once.ErrDone},
+		{name: "the next client lacks the option", first: atMostOnce},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			clustertest.Run(t, 1, func(w *clustertest.World) {
+				s := w.Session()
+				ctx, cancel := context.WithCancel(w.Context())
+				err := once.New(s, "job", time.Hour, c.first...).Do(ctx, func(ctx context.Context) error {
+					cancel()
+					return ctx.Err()
+				})
+				if !errors.Is(err, context.Canceled) {
+					w.Errorf("the cancelled Do returns %v", err)
+				}
+
+				last, err := once.Last(w.Context(), s, "job")
+				if last.Failed != c.wantRecord || errors.Is(err, coord.ErrNoNode) == c.wantRecord {
+					w.Errorf("Last: %+v, %v; want the record of a failure: %t", last, err, c.wantRecord)
+				}
+
+				succeed := func(context.Context) error { return nil }
+				err = once.New(s, "job", time.Hour, c.next...).Do(w.Context(), succeed)
+				if !errors.Is(err, c.wantNext) {
+					w.Errorf("the next Do returns %v; want %v", err, c.wantNext)
+				}
 			})
-			if !errors.Is(err, context.Canceled) {
-				t.Errorf("%s: the cancelled Do returns %v", name, err)
+		})
+	}
+}
+
+// TestDeletedRunIsReported: Do says why it has stopped the function, also if it stores no record.
+func TestDeletedRunIsReported(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		job := once.New(w.Session(), "job", time.Hour, once.AtMostOnce())
+		err := job.Do(w.Context(), func(ctx context.Context) error {
+			if err := w.Client.Delete(ctx, "/once/job/run"); err != nil {
+				w.Errorf("Delete: %v", err)
 			}
-			if err := job.Do(w.Context(), func(context.Context) error { return nil }); !errors.Is(err, want) {
-				t.Errorf("%s: the next Do returns %v; want %v", name, err, want)
-			}
+			<-ctx.Done()
+			return ctx.Err()
+		})
+		if !errors.Is(err, &coord.Error{Code: op.NotHolder}) {
+			w.Errorf("Do: %v; want not_holder", err)
 		}
 	})
 }

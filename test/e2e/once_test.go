@@ -92,7 +92,8 @@ func TestOnceLost(t *testing.T) {
 	}
 }
 
-// TestOnceStalled: with --at-most-once, a program that was stopped because its session couldn't be confirmed isn't run again.
+// TestOnceStalled: with --at-most-once, a program that was stopped because its session couldn't be
+// confirmed is unfinished, and isn't run again.
 func TestOnceStalled(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
@@ -104,5 +105,5 @@ func TestOnceStalled(t *testing.T) {
 	r.line()
 	r.cmd.Process.Signal(syscall.SIGCONT)
 	r.says(123)
-	c.command("once", "report", "--at-most-once", "-E", "9", "--", "echo", "again").says(9, "nothing to do")
+	c.command("once", "report", "--at-most-once", "-E", "9", "--", "echo", "again").says(9, "didn't finish")
 }

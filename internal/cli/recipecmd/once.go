@@ -119,12 +119,16 @@ func (o *onceFlags) notBegun(ctx context.Context, a *command.Invocation, name st
 func (o *onceFlags) end(ctx context.Context, a *command.Invocation, r *once.Run, p child.Result) error {
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
 	defer cancel()
+
 	status := fmt.Sprintf("exit code %d", p.Code)
-	again := p.Code != 0 && o.retry
-	if p.Reason != nil { // as if the machine had died: nobody knows how far the program got
-		status, again = "stopped, with "+status, !o.atMostOnce
-	}
-	if again {
+	switch {
+	case p.Reason != nil && o.atMostOnce:
+		// A record would either let the job start again, or show it as done. Without one, the run
+		// ends as unfinished when the command closes its session.
+		return nil
+	case p.Reason != nil:
+		return r.Fail(limited, "stopped, with "+status)
+	case p.Code != 0 && o.retry:
 		return r.Fail(limited, status)
 	}
 	return r.End(limited, status)

@@ -149,6 +149,11 @@ func (r *Run) End(ctx context.Context, status string, failed bool) error {
 		&op.Delete{Path: r.o.at(RunNode), If: mine},
 		&op.Create{Path: r.o.at(LastNode), Data: data, Replace: true},
 	}})
+	return r.unlessCurrent(err)
+}
+
+// unlessCurrent returns the error of deleting the run's node, or not_holder if the node was gone.
+func (r *Run) unlessCurrent(err error) error {
 	if e, ok := errors.AsType[*op.Error](err); ok && (e.Code == op.NoNode || e.Code == op.BadVersion) {
 		return r.o.notMine(e.Zxid, "this is no longer the current run")
 	}
@@ -176,10 +181,11 @@ func (r *Run) Undo(ctx context.Context) error {
 	return err
 }
 
-// Abandon ends the run as unfinished, as the end of its session would. That needs no rights.
+// Abandon ends the run as unfinished, as the end of its session would. That needs no rights. The
+// error is not_holder if this is no longer the current run.
 func (r *Run) Abandon(ctx context.Context) error {
 	_, err := r.o.conn.Do(ctx, &op.Delete{Path: r.o.at(RunNode), If: op.Cond{Version: op.AnyVersion, Mzxid: r.Token}})
-	return err
+	return r.unlessCurrent(err)
 }
 
 func (o *Once) notMine(at op.Zxid, why string) error {
