@@ -78,7 +78,8 @@ func (c *Counter) Add(ctx context.Context, delta int64) (int64, error) {
 }
 
 // AddWithin adds delta and returns the new value. If that would be lower than low or higher than high, nothing changes
-// and the error is ErrOutOfBounds.
+// and the error is ErrOutOfBounds. That also holds for a step towards the range, such as from 8 to
+// 7 after high was lowered to 5. To allow such a step, pass Limit as high, or -Limit as low.
 func (c *Counter) AddWithin(ctx context.Context, delta, low, high int64) (int64, error) {
 	return c.change(ctx, func(ctx context.Context) (counter.Value, error) {
 		return c.c.Add(ctx, delta, counter.Bounds{Min: low, Max: high})

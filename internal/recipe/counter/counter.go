@@ -11,6 +11,7 @@ package counter
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -88,14 +89,25 @@ func (c *Counter) Add(ctx context.Context, delta int64, b Bounds) (Value, error)
 	delta = max(min(delta, 4*Limit), -4*Limit) // far outside of all bounds, but without an overflow
 	return c.change(ctx, func(n int64) (int64, error) {
 		if n+delta > b.Max || n+delta < b.Min {
-			return n, &op.Error{
-				Code: op.PreconditionFailed, Outcome: op.Refused, Path: c.path,
-				Detail: "the value is " + strconv.FormatInt(n, 10) + ", and adding " + strconv.FormatInt(delta, 10) +
-					" would leave the range from " + strconv.FormatInt(b.Min, 10) + " to " + strconv.FormatInt(b.Max, 10),
-			}
+			return n, c.outOfBounds(n, delta, b)
 		}
 		return n + delta, nil
 	})
+}
+
+// outOfBounds returns the refusal to add delta to n.
+func (c *Counter) outOfBounds(n, delta int64, b Bounds) error {
+	detail := fmt.Sprintf("the value is %d, and adding %d would leave the range from %d to %d", n, delta, b.Min, b.Max)
+
+	// After a limit has changed, even a step towards the range is refused, so waiting doesn't help.
+	const outside = "the value is %d, and after adding %d it would still be %s of %d; add without that bound, or set the counter"
+	switch {
+	case delta < 0 && n+delta > b.Max:
+		detail = fmt.Sprintf(outside, n, delta, "above the maximum", b.Max)
+	case delta > 0 && n+delta < b.Min:
+		detail = fmt.Sprintf(outside, n, delta, "below the minimum", b.Min)
+	}
+	return &op.Error{Code: op.PreconditionFailed, Outcome: op.Refused, Path: c.path, Detail: detail}
 }
 
 // Set sets the value to n.
