@@ -304,11 +304,15 @@ func acquireLock(g *command.Globals) *cobra.Command {
 before. The lock belongs to the session of COORD_SESSION. If that isn't set, a session is made for the lock. Further locks
 can share it, and it ends when the last one is released.
 
--o raw prints lines for a shell to evaluate. They set COORD_LOCK, COORD_FENCING_TOKEN, COORD_SESSION and
-COORD_SESSION_SECRET. COORD_LOCK_SESSION marks a session that was made for a lock: once that has ended, the next
-lock gets a new one.
+-o raw prints lines for a shell to evaluate; do that for each lock. They set COORD_LOCK, COORD_FENCING_TOKEN,
+COORD_SESSION and COORD_SESSION_SECRET. COORD_LOCK_SESSION marks a session that was made for a lock, and
+COORD_EARLIER_LOCKS lists its other locks.
 
-Exit code 4: the lock is held.`,
+Once that session has ended, the next lock gets a new one if the histories of its locks show that all were released.
+Otherwise the command fails, so that the script doesn't go on without a lock. A history has only the last 64 holders,
+for a week. To get a new session without this check, unset COORD_SESSION after the last release.
+
+Exit code 3: the session has ended. Exit code 4: the lock is held.`,
 		Example: `  granted=$(coord locks acquire nightly --ttl 10m -o raw) || exit
   eval "$granted"
   coord set /report done -p --fence "$COORD_LOCK=$COORD_FENCING_TOKEN"
@@ -318,13 +322,26 @@ Exit code 4: the lock is held.`,
 			if err := command.CheckParams(a.Cmd, &in); err != nil {
 				return err
 			}
-			w := command.WriteOptions{Session: command.SessionID(""), Secret: command.SessionSecret()}
+			w := command.WriteOptions{Session: command.SessionID("")}
+			if w.Session != "" { // a script that unsets COORD_SESSION still has the old secret
+				w.Secret = command.SessionSecret()
+			}
 			// One attempt at each endpoint may take as long as the wait.
 			ctx, cancel := context.WithTimeout(ctx, a.Timeout+in.For(0)*time.Duration(len(a.Endpoints)))
 			defer cancel()
 			in.Name = args[0]
+
+			var earlier []scriptLock
+			madeForLock := w.Session != "" && w.Session == os.Getenv("COORD_LOCK_SESSION")
+			if madeForLock {
+				earlier = unreleasedLocks(ctx, a, w.Session)
+			}
+
 			got, answer, err := coord.Ask(ctx, a.Client, spec.AcquireLock, &in, w.Header())
-			if errors.Is(err, coord.ErrSessionExpired) && w.Session != "" && w.Session == os.Getenv("COORD_LOCK_SESSION") {
+			if madeForLock && errors.Is(err, coord.ErrSessionExpired) {
+				if len(earlier) > 0 {
+					return endedWith(command.Failed(err, "acquire lock %q", args[0]), w.Session, earlier[0])
+				}
 				a.Note("session %s has ended and holds no lock any more; this lock gets a new session", w.Session)
 				got, answer, err = coord.Ask(ctx, a.Client, spec.AcquireLock, &in)
 			} else if errors.Is(err, &op.Error{Code: op.BadRequest}) && w.Session != "" && in.TTL != 0 {
@@ -334,7 +351,11 @@ Exit code 4: the lock is held.`,
 			if err != nil {
 				return lockHeld(command.Failed(err, "acquire lock %q", args[0]), args[0])
 			}
+
 			printGranted(a, got, answer, cmp.Or(got.Secret, w.Secret))
+			if a.Output == "raw" && (madeForLock || got.Secret != "") {
+				printEarlierLocks(a, earlier)
+			}
 			return nil
 		}),
 	})

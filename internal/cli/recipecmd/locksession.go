@@ -1,0 +1,97 @@
+package recipecmd
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/recipe/lock"
+)
+
+// The session that coord locks acquire makes for a script ends with its last release, but stays in
+// the script's environment. The next lock may get a new session only if no lock was lost with the
+// old one: otherwise the script's keep-alives would succeed again, and it would go on without that
+// lock. The cluster keeps nothing of an ended session, and coord locks release can't change the
+// environment. So the environment lists the locks, and their histories say how they ended.
+
+// scriptLock is a lock that the script has acquired.
+type scriptLock struct {
+	name, token string
+	ended       string // by the history; "" if that doesn't show the end of this grant
+}
+
+// scriptLocks returns the locks that the environment lists. There is at least one, whose name is
+// empty if the script has unset it.
+func scriptLocks() (locks []scriptLock) {
+	for entry := range strings.FieldsFuncSeq(os.Getenv("COORD_EARLIER_LOCKS"), func(r rune) bool { return r == ',' }) {
+		escaped, token, _ := strings.Cut(entry, "=")
+		name, _ := url.QueryUnescape(escaped)
+		locks = append(locks, scriptLock{name: name, token: token})
+	}
+	return append(locks, scriptLock{name: os.Getenv("COORD_LOCK"), token: os.Getenv("COORD_FENCING_TOKEN")})
+}
+
+// unreleasedLocks returns the script's locks, except those that this session is known to have
+// released.
+func unreleasedLocks(ctx context.Context, a *command.Invocation, session string) []scriptLock {
+	locks := scriptLocks()
+	for i, l := range locks {
+		if l.name == "" {
+			continue
+		}
+		state, _, err := coord.Ask(ctx, a.Client, spec.ReadLock, &spec.LockName{Name: l.name})
+		if err != nil {
+			continue
+		}
+
+		for _, past := range state.History {
+			if command.Decimal(past.Token) == l.token && sessionText(past.Session) == session {
+				locks[i].ended = past.Released
+			}
+		}
+	}
+	return slices.DeleteFunc(locks, func(l scriptLock) bool { return l.ended == lock.Released })
+}
+
+// maxEarlierLocks limits COORD_EARLIER_LOCKS in bytes, because a large variable keeps a shell from
+// starting programs.
+const maxEarlierLocks = 4096
+
+// printEarlierLocks prints the assignment of COORD_EARLIER_LOCKS, unless that stays empty.
+func printEarlierLocks(a *command.Invocation, locks []scriptLock) {
+	var entries []string
+	for _, l := range locks {
+		entries = append(entries, url.QueryEscape(l.name)+"="+l.token)
+	}
+
+	list := strings.Join(entries, ",")
+	if len(list) > maxEarlierLocks { // without the list, the session must never be replaced
+		a.Out.Line("export COORD_LOCK_SESSION=")
+		list = ""
+	}
+	if list != "" || os.Getenv("COORD_EARLIER_LOCKS") != "" {
+		a.Out.Line("export COORD_EARLIER_LOCKS=%s", command.ShellQuote(list))
+	}
+}
+
+// endedWith explains the error of a session that has ended, and whose lock l may have ended with it.
+func endedWith(err error, session string, l scriptLock) error {
+	e := err.(*command.Error)
+	e.Why = fmt.Sprintf("session_expired: session %s has ended, and ", session)
+	switch {
+	case l.name == "":
+		e.Why += "without COORD_LOCK, it isn't known whether its lock was released"
+	case l.ended == "":
+		e.Why += fmt.Sprintf("its lock %q may have been lost: the lock's history shows no release", l.name)
+	default:
+		e.Why += fmt.Sprintf("its lock %q was lost (%s)", l.name, l.ended)
+	}
+	e.Next = "stop the work that needs that lock; to begin again in a new session, unset COORD_SESSION"
+	return e
+}
