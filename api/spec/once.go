@@ -72,7 +72,7 @@ func (o *OnceResult) Check(fault func(name, reason string)) {
 // Once is the state of a job.
 type Once struct {
 	Once  string      `json:"once"`
-	State string      `json:"state" enum:"due,running,done,unfinished" doc:"due: the next client that asks runs the job; done: it has run in this period; unfinished: the session of the run in this period has ended, so the next client runs it again, unless it sets at_most_once"`
+	State string      `json:"state" enum:"due,running,done,unfinished" doc:"due: the next client that asks runs the job; done: it has run in this period; unfinished: the run in this period was stopped or its session has ended, so the next client runs it again, unless it sets at_most_once"`
 	Run   *OnceRun    `json:"run,omitempty" doc:"the run in progress"`
 	Last  *OnceRecord `json:"last,omitempty" doc:"the last run that has ended"`
 }
