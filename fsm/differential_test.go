@@ -7,14 +7,12 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/op"
-	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestAgainstModel sends the same random requests to the state machine and to the model, and compares all results,
 // events and states. It continues until every verb has succeeded and failed many times. Half of the histories begin
 // with state version 1, and some of those are upgraded on the way.
 func TestAgainstModel(t *testing.T) {
-	testenv.Long(t)
 	const enough, atMost = 5, 300
 	done := map[op.Verb]int{}
 	refused := map[op.Verb]int{}

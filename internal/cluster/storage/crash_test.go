@@ -13,9 +13,13 @@ import (
 // TestCrashAtEveryOperation ends the process or the power before and after every operation that changes the disk. The
 // next start must find everything that was acknowledged, and may find the first part of the rest.
 func TestCrashAtEveryOperation(t *testing.T) {
-	testenv.Long(t)
+	seeds := 6
+	if testenv.Sample() {
+		seeds = 1
+	}
+
 	lives := 0
-	for seed := range 6 {
+	for seed := range seeds {
 		for n := 1; ; n++ {
 			died := false
 			for _, after := range []bool{false, true} {
@@ -29,7 +33,7 @@ func TestCrashAtEveryOperation(t *testing.T) {
 			}
 		}
 	}
-	if lives < 1000 {
+	if lives < 170*seeds {
 		t.Errorf("only %d crashes: the workload does too little", lives)
 	}
 }
