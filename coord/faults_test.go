@@ -316,7 +316,8 @@ func TestFirstPauseIsShort(t *testing.T) {
 	}
 }
 
-// TestRefusedWatchIsReported: a watch for which the member has no room is retried for a while, and then ends.
+// TestRefusedWatchIsReported: while the member has no room, the watch of a Client waits, and State
+// says why. The state of a Session can't show that, so its watch ends.
 func TestRefusedWatchIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(1)
@@ -331,7 +332,7 @@ func TestRefusedWatchIsReported(t *testing.T) {
 				t.Errorf("the watch of a session got %v in the phase %v, want overloaded while it is connected", err, ses.State().Phase)
 			}
 		}
-		time.AfterFunc(roomWait/2, func() {
+		time.AfterFunc(4*roomWait, func() {
 			if state := c.State(); state.Phase != Suspended || codeOf(state.Err) != op.Overloaded {
 				t.Errorf("the client's state is %+v, want Suspended with overloaded", state)
 			}
@@ -366,11 +367,13 @@ func TestWatchesRefusedAfterReconnect(t *testing.T) {
 			s.set(func() { s.noRoom = true })
 			s.cut()
 		})
-		for _, err := range c.Watch(ctx, "/") {
-			if codeOf(err) != op.Overloaded {
-				t.Errorf("the watch got %v, want overloaded", err)
+		watched := make(chan error, 1)
+		go func() {
+			for _, err := range c.Watch(ctx, "/", Recursive()) {
+				watched <- err
+				return
 			}
-		}
+		}()
 		if _, _, err := recipe.Next(ctx); !errors.Is(err, ErrHistoryGone) {
 			t.Errorf("a recipe got %v, want the gap after which it reads again", err)
 		}
@@ -378,7 +381,17 @@ func TestWatchesRefusedAfterReconnect(t *testing.T) {
 		if err := cache.Err(); codeOf(err) != op.Overloaded {
 			t.Errorf("the error of the cache is %v, want overloaded", err)
 		}
-		s.set(func() { s.noRoom = false })
+		if state := c.State(); state.Phase != Suspended || codeOf(state.Err) != op.Overloaded {
+			t.Errorf("the client's state is %+v, want Suspended with overloaded", state)
+		}
+
+		s.set(func() {
+			s.apply(&op.Create{Path: "/b"})
+			s.noRoom = false
+		})
+		if err := <-watched; err != nil {
+			t.Errorf("with room again, the watch got %v, want the event", err)
+		}
 		time.Sleep(roomWait)
 		if err := cache.Err(); err != nil {
 			t.Errorf("with room again, the error of the cache is %v", err)

@@ -12,8 +12,11 @@ import (
 // watches take it away.
 //
 // The refusal reaches the recipe as a gap in the history, after a pause. Every recipe then reads its state, and asks for a new
-// watch. All other watches are first retried at their position, for roomWait. Then a Client's recipes get the gap too, and a watch
-// whose reader needs every event ends with the refusal.
+// watch.
+//
+// All other watches are retried at their position. Client.Watch is retried without a limit, because
+// Client.State shows that it is behind. The rest are retried for roomWait. Then a Client's recipes
+// get the gap too, and a watch whose reader needs every event ends with the refusal.
 
 var errNoWatch = &Error{Code: borrowed.NoRoomForWatch, Detail: "the member had no room for the watch, so changes may have been missed"}
 
@@ -64,5 +67,5 @@ func (e *engine) awaitRoom(s *subscription, why *Error) bool {
 		s.refused = time.Now()
 		e.cfg.log.Warn("a member has refused a watch; it gets no events until there is room", "path", s.want.Path, "error", why)
 	}
-	return time.Since(s.refused) < roomWait
+	return s.waits || time.Since(s.refused) < roomWait
 }

@@ -25,6 +25,7 @@ type subscription struct {
 	awaits  op.Op   // read to execute at the first event, whose response ends the subscription; nil for a watch
 	polls   bool    // it ends with errNoWatch if the member has no room for it; see poll.go
 	urgent  bool    // it ends at the first refusal
+	waits   bool    // it waits for room without a limit
 	pos     op.Zxid // all events up to here have arrived; valid if placed
 	placed  bool
 	running bool      // a member has confirmed the watch on this connection

@@ -248,8 +248,11 @@ func (t tree) Zxid() Zxid { return t.e.position() }
 // Watch ends when the loop ends, or with an error, such as the error of ctx or the reason why the Client or the session
 // has ended. The error is ErrHistoryGone if changes may have been missed; its Oldest is then the oldest position at
 // which a watch can start. It is ErrDenied if the caller loses the right to read the node. While no member can serve the
-// watch, it waits, and State is Suspended. If a member has had no room for the watch for 15 s, also after a change of
-// member, the watch ends with the code overloaded. The caller may keep and modify the data of events.
+// watch, it waits, and State is Suspended. The caller may keep and modify the data of events.
+//
+// The watch of a Client also waits while its member has no room for it, and State then has an error
+// with the code overloaded. A Session stays Connected in that case, so its watch ends with that
+// error after 15 s.
 //
 // A slow loop doesn't delay other calls or watches. If its buffer is full, Watch fetches the remaining events later.
 func (t tree) Watch(ctx context.Context, path string, opts ...WatchOption) iter.Seq2[Event, error] {
@@ -262,7 +265,9 @@ func (t tree) Watch(ctx context.Context, path string, opts ...WatchOption) iter.
 			yield(Event{}, err)
 			return
 		}
-		s := t.e.subscribe(w.want)
+		s := newSubscription(t.e, w.want)
+		s.waits = t.e.open == nil
+		t.e.start(s)
 		defer t.e.unsubscribe(s)
 		for {
 			it, err := s.next(ctx)
