@@ -13,17 +13,13 @@ func (c *Config) Budget(memory int64) budget.Budget {
 	})
 }
 
-// BeyondBudget returns the options for clients that differ from their defaults, and so apply instead of the budget.
+// BeyondBudget returns the options for clients that were set, and so apply instead of the budget.
+// The default value counts too: an operator who writes it down plans for that many.
 func (c *Config) BeyondBudget() (options []string) {
-	usual := New().Limits
-	if c.Limits.Conns != usual.Conns {
-		options = append(options, "max-connections")
-	}
-	if c.Limits.Watches != usual.Watches {
-		options = append(options, "max-watches")
-	}
-	if c.Limits.Subscriptions != usual.Subscriptions {
-		options = append(options, "max-subscriptions")
+	for _, option := range []string{"max-connections", "max-watches", "max-subscriptions"} {
+		if c.origins[option] != "" {
+			options = append(options, option)
+		}
 	}
 	return options
 }

@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,21 +22,34 @@ func withFlags(t *testing.T, all ...string) *Config {
 			t.Fatal(err)
 		}
 	}
+	_ = c.Load(flags, func(string) (string, bool) { return "", false }) // data-dir is missing
 	return c
 }
 
-func TestDefaultsChangeNothing(t *testing.T) {
+func TestDefaultsKeepTheParts(t *testing.T) {
 	c := withFlags(t, "history-memory=16MiB", "max-body-memory=64MiB", "max-answer-memory=64MiB", "max-connections=16384", "max-watches=10000")
 	for _, memory := range []int64{128 << 20, 1 << 30, 8 << 30, budget.Unknown} {
 		if got, want := c.Budget(memory), budget.Of(memory); got != want {
 			t.Errorf("with the defaults as options, the budget is %+v, want %+v", got, want)
 		}
 	}
-	if got := c.BeyondBudget(); got != nil {
-		t.Errorf("%v apply instead of the budget, want none", got)
-	}
-	if got := withFlags(t, "max-connections=20000").BeyondBudget(); len(got) != 1 {
-		t.Errorf("%v apply instead of the budget, want max-connections", got)
+}
+
+// A limit for clients that is set applies instead of the budget, also if its value is the default.
+func TestSetLimitsLeaveTheBudget(t *testing.T) {
+	for _, test := range []struct {
+		flag string
+		want []string
+	}{
+		{"name=n1", nil},
+		{"max-connections=16384", []string{"max-connections"}},
+		{"max-connections=20000", []string{"max-connections"}},
+		{"max-watches=10000", []string{"max-watches"}},
+		{"zk-max-watches=5000", []string{"max-subscriptions"}},
+	} {
+		if got := withFlags(t, test.flag).BeyondBudget(); !slices.Equal(got, test.want) {
+			t.Errorf("with --%s, %v apply instead of the budget, want %v", test.flag, got, test.want)
+		}
 	}
 }
 
