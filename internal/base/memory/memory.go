@@ -34,7 +34,23 @@ var Enforced = sync.OnceValue(EnforcedNow)
 
 // EnforcedNow reads the limit at which the system ends the process, or throttles it.
 func EnforcedNow() Limit {
-	return least(source{"machine", memlimit.FromSystem}, source{container, memlimit.FromCgroup}, source{throttled, highLimit})
+	return least(
+		source{"machine", memlimit.FromSystem}, source{container, memlimit.FromCgroup},
+		source{throttled, highLimit}, source{"ulimit -d", dataLimit},
+	)
+}
+
+// leastDataLimit is the lowest "ulimit -d" that counts. An idle member has mapped up to 130 MiB
+// more than it uses, so no budget keeps a lower limit.
+const leastDataLimit = 512 << 20
+
+// dataLimit returns MappingLimit, or 0 if that is too low to count. Without it, a member would
+// accept data until it crashes, where it should refuse writes.
+func dataLimit() (uint64, error) {
+	if limit := MappingLimit(); limit >= leastDataLimit {
+		return uint64(limit), nil
+	}
+	return 0, nil
 }
 
 // The sources that are limits of a control group.
