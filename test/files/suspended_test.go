@@ -17,20 +17,56 @@ import (
 	"github.com/coord-kv/coord/test/testenv"
 )
 
-// A member of a cluster that can't write exits, and its files have every acknowledged write.
-func TestUnwritableMemberExits(t *testing.T) {
-	for _, x := range []cell{{"directory", "read-only", "idle", "leader"}, {"directory", "read-only", "write", "all"}} {
-		t.Run(x.String(), func(t *testing.T) { prepared(t, x, func(_ *testing.T, r *run) { r.play() }) })
+// A start would refuse a read-only directory, after which a supervisor gives up. So the members
+// stay, and go on when they can write again.
+func TestUnwritableMemberStays(t *testing.T) {
+	x := cell{"directory", "read-only", "write", "all"}
+	prepared(t, x, func(_ *testing.T, r *run) { r.play() })
+}
+
+// The first error doesn't always show that a start would refuse the directory: a file system may
+// become read-only because of that error.
+func TestProtectedMemberStays(t *testing.T) {
+	for name, protect := range map[string]func(*machine){
+		"read-only": func(m *machine) { m.readOnly = true },
+		"denied":    func(m *machine) { m.denied = []vfs.Kind{vfs.OpCreate, vfs.OpOpen} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			prepared(t, cell{role: "follower"}, func(t *testing.T, r *run) {
+				m := r.subject
+				m.change(func() {
+					m.logFails = syscall.EIO
+					m.trap = &trap{vfs.OpOpen, "watermark", func() { m.change(func() { protect(m) }) }}
+				})
+				r.write(1)
+				time.Sleep(7 * time.Second)
+				r.expectOutOfTheWay(m)
+				if v := m.MayStop(health.StopRequest{PreStop: true}); !v.MayStop || v.Outage {
+					t.Errorf("the verdict for a hook is %+v, want a yes: the others have all data", v)
+				}
+
+				m.change(func() {
+					m.logFails, m.readOnly = 0, false
+					m.denied = nil
+				})
+				r.settle(m)
+			})
+		})
 	}
 }
 
-// The repair of the open files succeeds again and again, but no write does.
+// The repair of the open files succeeds again and again, but no write does. The member exits, and
+// its files have every acknowledged write.
 func TestMemberExitsAfterRelapse(t *testing.T) {
 	prepared(t, cell{role: "follower"}, func(_ *testing.T, r *run) {
 		m := r.subject
 		m.mayExit = true
 		m.change(func() { m.logFails = syscall.EIO })
 		r.expectExit()
+
+		m.change(func() { m.logFails = 0 })
+		m.start()
+		r.settle(m)
 	})
 }
 

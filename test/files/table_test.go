@@ -68,9 +68,6 @@ func (x cell) losesDirectory() bool {
 	return x.kind == "directory" && (x.damage == "deleted" || x.damage == "emptied")
 }
 
-// exits reports whether the victims leave the work to a restart, or to the other members.
-func (x cell) exits() bool { return x.damage == "read-only" && x.role != "single" }
-
 func cells() (table []cell) {
 	for _, kind := range kinds {
 		for _, damage := range damages {
@@ -155,9 +152,6 @@ func (r *run) prepare() {
 	r.victims = []*machine{r.subject}
 	if r.role == "all" {
 		r.victims = r.machines
-	}
-	for _, m := range r.victims {
-		m.mayExit = r.exits()
 	}
 }
 
@@ -322,12 +316,6 @@ func (r *run) expectRecovery() {
 	case r.losesDirectory():
 		r.expectSaved()
 		return
-	case r.exits():
-		r.expectExit()
-		r.makeWritable()
-		for _, m := range r.victims {
-			m.start()
-		}
 	case r.damage == "read-only":
 		r.expectRescue()
 		r.makeWritable()

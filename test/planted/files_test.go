@@ -33,7 +33,10 @@ func init() {
 		}, "test/files:UnwritableMember"},
 		{"files-failed-member-stays", "a member of a cluster stays up with a failed disk", []edit{
 			{member + "/files.go", `lasts && m.shouldExit(ctx, loss)`, `lasts && m.shouldExit(ctx, loss) && false`},
-		}, "test/files:UnwritableMemberExits"},
+		}, "test/files:MemberExitsAfterRelapse"},
+		{"files-read-only-member-exits", "a member exits although its next start is refused", []edit{
+			{member + "/files.go", `errors.Is(failure, syscall.EROFS)`, `errors.Is(failure, syscall.ENOSPC)`},
+		}, "test/files:UnwritableMemberStays"},
 		{"files-exit-without-manifest", "a member exits after a failed write, although its manifest is lost", []edit{
 			{storage + "/repair.go", `cmp.Or(loss.Err, s.findOpenLoss())`, `cmp.Or(loss.Err)`},
 		}, "test/files:SuspendedMember"},

@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -94,15 +96,26 @@ func (m *Member) keepFiles(ctx, stop context.Context) error {
 	return m.repairBeforeStop(ctx)
 }
 
-// shouldExit reports whether a member whose disk has failed is of more use as a stopped one: its supervisor and the alerts then see the
-// fault. It stays, suspended, if its memory may have the only copy of some data, if no other member could serve, or if its disk is only full.
+// shouldExit reports whether a member whose disk has failed is of more use as a stopped one: its
+// supervisor and the alerts then see the fault. It stays, suspended, if its memory may have the
+// only copy of some data, if no other member could serve, or if a restart can't help.
 func (m *Member) shouldExit(ctx context.Context, loss storage.Loss) bool {
 	onlyVoter := slices.Equal(m.voters(), []uint64{m.id})
-	if onlyVoter || loss.Err != nil || storage.LacksSpace(loss.Failure) {
+	if onlyVoter || loss.Err != nil || outlastsRestart(loss.Failure) {
 		return false
 	}
+
 	m.verifyBriefly(ctx)
-	return m.repair().Err == nil
+	loss = m.repair()
+	return loss.Err == nil && !outlastsRestart(loss.Failure)
+}
+
+// outlastsRestart reports whether a write has failed for a reason that a start would meet too. A
+// start refuses a directory that it may not write to, and supervisors take that for final. A member
+// that stays goes on by itself when the fault ends.
+func outlastsRestart(failure error) bool {
+	protected := errors.Is(failure, syscall.EROFS) || errors.Is(failure, fs.ErrPermission)
+	return protected || storage.LacksSpace(failure)
 }
 
 // leave waits until a leader has handed over, and returns the reason of the exit.

@@ -19,6 +19,7 @@ type Loss struct {
 	Err        error // which file the next start would miss; nil if none
 
 	// Failure is the failed write that Repair has met, whether or not the store takes writes again; nil if there was none.
+	// If the repair wasn't allowed to write, Failure also wraps that error.
 	Failure error
 
 	// The store can't write these files again. They become unnecessary through a new checkpoint, and then DropLog.
@@ -72,6 +73,9 @@ func (s *Store) Repair() Loss {
 	loss.Unwritable = s.writable()
 	if failed != nil {
 		loss.Failure = *failed
+		if isWriteProtected(err) || errors.Is(err, fs.ErrPermission) {
+			loss.Failure = errors.Join(*failed, err)
+		}
 	}
 	switch {
 	case failed == nil || s.moved.Load():
