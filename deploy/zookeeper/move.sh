@@ -73,23 +73,28 @@ seconds() {
 start_seconds=$(seconds "$START_TIME") stop_seconds=$(seconds "$STOP_TIME")
 step_seconds=$((start_seconds > 20 ? start_seconds : 20)) # a short START_TIME mustn't give up servers that are only busy
 
-# limit ARGUMENTS prints how many seconds a server has for a part of a round. That doesn't include what the step waits by itself.
+trial='' # how many seconds a check has needed to try the import or the export; empty before that
+
+# limit ARGUMENTS prints how many seconds a server has for a step, or nothing for no limit.
+# START_TIME says nothing about the time to copy the data. Only a trial tells slow from hung there.
 limit() {
   case $1 in
   "report await-"*) echo $((step_seconds + start_seconds)) ;;
   "report open:"*) echo $((step_seconds + stop_seconds)) ;;
+  "report import"* | "report export:"*) echo $((step_seconds + 2 * ${trial:-0})) ;;
+  "take give-"*) [ -z "$trial" ] || echo $((step_seconds + 2 * trial)) ;;
   *) echo $step_seconds ;;
   esac
 }
 
 up=${SERVERS[*]} # a server that is lost isn't asked again, because the wait would lengthen the pause
-jobs='' round=0 signals=0 heeded=0 ending="has failed" last=''
+jobs='' step='' round=0 signals=0 heeded=0 ending="has failed" last=''
 tmp=$(mktemp -d)
 : >"$tmp/run"
 
 finish() {
   local code=$?
-  rm -rf "$tmp"
+  rm -rf "$tmp" || true # a late job may still write there
   echo "${last:-move.sh $ending: no server has decided how to go on; read the lines above, check site.sh, ssh, and that all servers have this release of coord, and run: $again}" >&2 || true
   exit $code
 }
@@ -103,35 +108,73 @@ trap finish EXIT
 trap interrupt INT TERM
 trap 'exec >/dev/null 2>&1; interrupt' HUP PIPE # the terminal is gone
 
-# start SERVER ARGUMENTS INPUT runs a part of a round on a server, in the background. At its limit, the job ends, but not the step.
+# start SERVER ARGUMENTS INPUT runs a part of a round on a server, in the background. The jobs of a
+# round take the same step.
 start() {
   [[ " $up " = *" $1 "* && $signals = "$heeded" ]] || return 0
   local files=$tmp/$round.$1 command="coord zookeeper step $2 $settings --server $1 --$flags"
   (
     set +e
-    seconds=$(limit "$2")
-    read -r -t "$seconds" code < <(on "$1" "$command" <"$3" >"$files.out" 2>"$files.err"; echo $?) && exit "$code"
-    echo "$seconds s" >"$files.limit"
-    exit 1
+    (on "$1" "$command") <"$3" >"$files.out" 2>"$files.err"
+    echo $? >"$files.code"
   ) </dev/null >/dev/null 2>&1 &
-  jobs+=" $!:$1"
+  jobs+=" $!:$1" step=$2
 }
+
+# await LOSE waits until the jobs have ended, or until the rest are late. Giving up servers helps
+# only if a majority remains, because nothing serves otherwise. So a step has its limit only once
+# a majority is done, and from then on it gets START_TIME at least.
+await() {
+  local majority=$((${#SERVERS[@]} / 2 + 1)) began=$SECONDS since='' told='' job server code busy alive
+  seconds=$(limit "$step")
+  while [ $signals = "$heeded" ]; do
+    busy=0 alive=0
+    for server in $up; do alive=$((alive + 1)); done
+    for job in $jobs; do
+      if kill -0 "${job%%:*}" 2>/dev/null; then busy=$((busy + 1)) && continue; fi
+      outcome "${job#*:}"
+      if [ "$code" = 255 ] || [[ $code != 0 && -n $1 ]]; then alive=$((alive - 1)); fi
+    done
+    [ $busy != 0 ] || break
+
+    # A mere report has its limit in any case, so that a second run or Ctrl-C comes to an end.
+    if [ $((alive - busy)) -ge $majority ] || [ $alive -lt $majority ] || [ "$step" = report ]; then
+      since=${since:-$SECONDS}
+    else
+      since=''
+    fi
+    if [ $((SECONDS - began)) -gt "${seconds:-$step_seconds}" ]; then
+      if [[ -n $seconds && -n $since ]]; then
+        [ $((SECONDS - since)) -le $step_seconds ] || break
+      elif [ -z "$told" ]; then
+        told=yes
+        echo "move.sh: a step is slow, but the run can't go on without it; waiting until it ends, or until Ctrl-C" >&2 || true
+      fi
+    fi
+    sleep 0.03 || true
+  done
+  case $step in "report check-move:"* | "report check-back:"*) trial=$((SECONDS - began)) ;; esac
+}
+
+# outcome SERVER sets code to the exit code of the server's job.
+outcome() { read -r code 2>/dev/null <"$tmp/$round.$1.code" || code=1; }
 
 # collect OUTPUT [LOSE] waits for the jobs, and saves the output of those that succeed. A server is lost if ssh fails, if it is late,
 # or with LOSE if its job fails. A signal leaves the jobs behind, because Ctrl-C ends ssh, but not the step.
 collect() {
-  local job server code line
+  local job server code line seconds
   : >"$1"
+  [ -z "$jobs" ] || await "${2:-}"
   for job in $jobs; do
-    server=${job#*:} code=0
-    [ $signals != "$heeded" ] || wait "${job%%:*}" || code=$?
+    server=${job#*:}
     [ $signals = "$heeded" ] || break
+    if kill -0 "${job%%:*}" 2>/dev/null; then code=late; else outcome "$server"; fi
     if [ $code = 0 ]; then cat "$tmp/$round.$server.out" >>"$1" || true; continue; fi
     if [ $code = 255 ]; then
       echo "move.sh: $server can't be reached: $(tail -n 1 "$tmp/$round.$server.err")" >&2 || true
-    elif [ -e "$tmp/$round.$server.limit" ]; then
+    elif [ $code = late ]; then
       code=255
-      echo "move.sh: $server hasn't finished its step within $(cat "$tmp/$round.$server.limit"), so its state is unknown;" \
+      echo "move.sh: $server hasn't finished its step within $seconds s, so its state is unknown;" \
         "look for its process coord zookeeper step, and raise START_TIME if that is only slow" >&2 || true
     else
       while IFS= read -r line; do echo "$server: $line" >&2 || true; done <"$tmp/$round.$server.err"

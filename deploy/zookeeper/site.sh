@@ -8,7 +8,7 @@ COORD_FILE=/etc/coord.yaml
 COORD_DIR=/var/lib/coord
 CLIENT_PORT=localhost:2181          # as each server reaches its own; for TLS, add --zk-tls-dir DIR
 WORK=/var/backups/coord-move        # for backups and old data; in a directory that only root can change
-START_TIME=2m                       # how long a service may need until it serves, and a server for any other step
+START_TIME=2m                       # how long a service may need until it serves, and a server may lag behind the majority
 STOP_TIME=10s                       # how long a standby waits for ZooKeeper's servers to stop
 
 # on SERVER COMMAND runs a command as root. Its exit code is 255 if the server can't be reached.

@@ -1,0 +1,86 @@
+package move
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// timedSettings runs move.sh without servers, in virtual time. The decisions come from the files
+// round.N. A step has its duration in seconds after the colon. Time passes only while all jobs wait.
+const timedSettings = `SERVERS=(a b c) START_TIME=20s
+unset SECONDS
+SECONDS=0
+sleep() {
+  local job
+  command sleep 0.005
+  for job in $jobs; do
+    [ ! -e "$tmp/$round.${job#*:}.code" ] || ! kill -0 "${job%%:*}" 2>/dev/null || return 0
+    [ -e "$tmp/$round.${job#*:}.code" ] || [ -e "$tmp/waits.$round.${job#*:}.$((SECONDS + 10))" ] || return 0
+  done
+  for job in $jobs; do
+    if [ -e "$tmp/waits.$round.${job#*:}.$((SECONDS + 10))" ]; then
+      SECONDS=$((SECONDS + 10))
+      : >"$tmp/time.$SECONDS"
+      return 0
+    fi
+  done
+}
+on() {
+  local words=($2) t
+  case ${words[3]} in
+  decide) for t in round.*; do cat "$t" && rm "$t" && return; done ;;
+  *)
+    [[ ${words[4]} = *:* ]] || return 0
+    [ "${words[4]#*:}" != down ] || return 255
+    for ((t = SECONDS + 10; t <= SECONDS + ${words[4]#*:}; t += 10)); do
+      : >"$tmp/waits.$round.$1.$t"
+      while [ ! -e "$tmp/time.$t" ]; do [ -d "$tmp" ] || return 1; command sleep 0.005; done
+    done ;;
+  esac
+}
+`
+
+func TestScriptTimeLimits(t *testing.T) {
+	for _, test := range []struct {
+		name   string
+		rounds []string // the orders, with commas between them
+		late   string   // the servers that the script gives up
+	}{
+		{"one hangs", []string{"report a halt:0,report b halt:0,report c halt:900"}, "c"},
+		{"the only one with the step hangs", []string{"report c halt:900"}, "c"},
+		{"all are slow", []string{"report a halt:60,report b halt:70,report c halt:80"}, ""},
+		{"two are slow, one hangs", []string{"report a halt:60,report b halt:60,report c halt:900"}, "c"},
+		{"the majority needs the slow one", []string{"report a halt:down,report b halt:0,report c halt:60"}, ""},
+		{"no majority is left", []string{"report a halt:down,report b halt:down,report c halt:900"}, "c"},
+		{"the first backup is slow", []string{"take a give-live:60,report a check-back:0"}, ""},
+		{"the import is as slow as its trial", []string{
+			"report a check-move:60,report b check-move:60,report c check-move:60", "report a import:80",
+		}, ""},
+		{"the import hangs", []string{
+			"report a check-move:10,report b check-move:10,report c check-move:10", "report a import:900",
+		}, "a"},
+		{"the last backup hangs", []string{"report a check-back:10", "take a give-files:900,report b export:0"}, "a"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			dir := t.TempDir()
+			must(t, os.CopyFS(dir, os.DirFS("../../../deploy/zookeeper")))
+			s := &localSite{t: t, dir: dir}
+			s.add("site.sh", timedSettings)
+			for i, orders := range test.rounds {
+				s.add("round."+string(rune('0'+i)), strings.ReplaceAll(orders, ",", "\n")+"\nnext")
+			}
+			s.add("round.9", "end 0 done")
+
+			out, _ := s.shell("bash move.sh back")
+			late := ""
+			for _, m := range regexp.MustCompile(`(\w+) hasn't finished its step`).FindAllStringSubmatch(out, -1) {
+				late += m[1]
+			}
+			if late != test.late {
+				t.Errorf("move.sh gives up %q, want %q:\n%s", late, test.late, out)
+			}
+		})
+	}
+}
