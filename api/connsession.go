@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -12,15 +11,16 @@ import (
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/rest/bind"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/internal/recipe/lock"
+	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/op"
 )
 
 // The part of conn that waits in a session, and ends a session that was opened for one request.
 
-// follow keeps the session alive while the recipe waits, and ends the connection's context with the session.
-func (x *conn) follow(ttl time.Duration) {
+// watchSession keeps the session alive while the recipe waits, and ends the connection's context with the session.
+func (x *conn) watchSession(ttl time.Duration) {
 	x.ttl.Store(int64(ttl))
 	x.due = time.Now().Add(ttl / 3)
 	x.retimed = make(chan struct{}, 1)
@@ -36,11 +36,11 @@ func (x *conn) follow(ttl time.Duration) {
 	})
 }
 
-// followOwn is follow for the session that the request names.
-func (x *conn) followOwn() error {
+// watchNamedSession is watchSession for the session that the request names.
+func (x *conn) watchNamedSession() error {
 	s, err := x.c.findSession(x.ID, op.Eventual)
 	if err == nil {
-		x.follow(s.Timeout)
+		x.watchSession(s.Timeout)
 	}
 	return err
 }
@@ -53,7 +53,7 @@ func (x *conn) TTL() time.Duration { return time.Duration(x.ttl.Load()) }
 // A session that the request names may be about to expire, so a wait begins with a keep-alive. That one isn't awaited: the member
 // reports it until a leader has confirmed it.
 func (x *conn) RenewAt() (time.Time, <-chan struct{}) {
-	if !x.waited && !x.granted && x.secret == "" && x.TTL() != 0 {
+	if !x.waited && !x.granted && !x.openedLease() && x.TTL() != 0 {
 		x.c.s.backend.KeepAliveLater(x.ID, func(error) {}, nil)
 	}
 	x.waited = true
@@ -81,13 +81,12 @@ func (x *conn) Renew(ctx context.Context) error {
 	return nil
 }
 
-// forRequest begins the metadata of a session that was opened for a request. It ends with its last grant.
-const forRequest = "coord: for "
-
-// join connects to the session of the request. Without one, it opens a lease for dir. All parameters must have been read before.
+// sessionForAcquire connects to the session of the request. Without one, it opens a lease for dir.
+// All parameters must have been read before.
 //
-// The connection makes a claim, so the caller must pass the result of its recipe to conclude. hold is as for BeginClaim.
-func (c *call) join(dir string, ttl time.Duration, hold bool) (*conn, error) {
+// The connection makes a claim, so the caller must pass the result of its recipe to
+// undoIfUndelivered. hold is as for BeginClaim.
+func (c *call) sessionForAcquire(dir string, ttl time.Duration, hold bool) (*conn, error) {
 	x, err := c.namedSession(ttl)
 	if err != nil {
 		return nil, err
@@ -99,7 +98,7 @@ func (c *call) join(dir string, ttl time.Duration, hold bool) (*conn, error) {
 	return x, nil
 }
 
-// beginAcquiring is the second half of join, after namedSession.
+// beginAcquiring is the second half of sessionForAcquire, after namedSession.
 func (x *conn) beginAcquiring(dir string, ttl time.Duration, hold bool) error {
 	if x.ID == 0 {
 		if err := x.openFor(dir, ttl); err != nil {
@@ -110,13 +109,13 @@ func (x *conn) beginAcquiring(dir string, ttl time.Duration, hold bool) error {
 	return nil
 }
 
-// conclude returns nil if the client gets what a recipe has acquired. Otherwise it removes all that the request has left. err is
-// the error of the handler.
-func (x *conn) conclude(err error) error {
+// undoIfUndelivered returns nil if the client gets what a recipe has acquired. Otherwise it removes
+// all that the request has left. err is the error of the handler.
+func (x *conn) undoIfUndelivered(err error) error {
 	if err == nil && x.Connected().Err() == nil {
 		return nil
 	}
-	if x.secret != "" {
+	if x.openedLease() {
 		x.closeOwn()
 	} else {
 		x.Undelivered(x.granted)
@@ -151,11 +150,11 @@ func (c *call) namedSession(ttl time.Duration) (*conn, error) {
 	if id == 0 {
 		return x, nil
 	}
-	return x, x.followOwn()
+	return x, x.watchNamedSession()
 }
 
 func (x *conn) openFor(dir string, ttl time.Duration) error {
-	o := &op.OpenSession{Timeout: ttl, Name: frontend.Label(dir), Metadata: []byte(forRequest + dir), Lease: true}
+	o := &op.OpenSession{Timeout: ttl, Name: frontend.Label(dir), Metadata: handler.LeaseFor(dir), Lease: true}
 	if o.Timeout == 0 {
 		o.Timeout = op.DefaultSessionTimeout
 	}
@@ -167,7 +166,7 @@ func (x *conn) openFor(dir string, ttl time.Duration) error {
 		return res.Err
 	}
 	x.ID = res.Session.ID
-	x.follow(time.Duration(res.Session.Timeout) * time.Millisecond)
+	x.watchSession(time.Duration(res.Session.Timeout) * time.Millisecond)
 	x.secret = secret
 	x.waited = false // in this lease
 	return nil
@@ -189,7 +188,7 @@ func (x *conn) Grant(urls handler.URLs) (lease spec.Lease, err error) {
 		return lease, err
 	}
 	ttl := x.TTL()
-	if x.waited || x.secret == "" {
+	if x.waited || !x.openedLease() {
 		keepAlive := x.c.s.backend.KeepAlive
 		if b, ok := x.c.s.backend.(frontend.UrgentKeeper); ok {
 			keepAlive = b.KeepAliveNow
@@ -202,47 +201,53 @@ func (x *conn) Grant(urls handler.URLs) (lease spec.Lease, err error) {
 		}
 	}
 	lease = spec.Lease{Session: x.ID, Secret: x.secret, ExpiresIn: spec.Duration(ttl)}
-	lease.Renew, lease.Release = x.urls(urls, x.secret != "")
+	lease.Renew, lease.Release = urls.For(x.ID, x.openedLease())
 	return lease, nil
 }
 
-func (x *conn) urls(u handler.URLs, ownLease bool) (renew, release string) {
-	return u.For(x.ID, ownLease, x.Guard.StateVersion() >= stateversion.GrantTokens)
-}
+// openedLease reports whether the session was opened for this request.
+func (x *conn) openedLease() bool { return x.secret != "" }
 
 // Resume returns false, because a request can't continue an earlier one.
 func (x *conn) Resume(func(*lock.Participant) bool, func(op.Zxid) error) (bool, error) {
 	return false, nil
 }
 
-// Withdraw does nothing, because a wait ends with its request.
-func (x *conn) Withdraw(_ string, token op.Zxid) (op.Zxid, bool, error) {
+// CancelWait does nothing, because a wait ends with its request.
+func (x *conn) CancelWait(_ string, token op.Zxid) (op.Zxid, bool, error) {
 	return token, false, nil
 }
 
-// Drop implements handler.Acquirer.
+// CloseLeaseIfEmpty implements handler.Acquirer.
 //
-// The client has the secret of such a session, and another of its threads may acquire something in it at any moment. The state
-// machine refuses to close a session that has only nodes of other claims, so a new claim makes the close conditional.
-func (x *conn) Drop() {
-	if x.ID == 0 {
+// The client has the secret of such a session, and another of its threads may acquire something in
+// it at any moment. The state machine refuses to close a session that has only nodes of other
+// claims, so a new claim makes the close conditional.
+func (x *conn) CloseLeaseIfEmpty(id op.SessionID, dir string) {
+	if id == 0 {
 		return
 	}
-	s, err := x.c.findSession(x.ID, op.Eventual)
-	if err != nil || !bytes.HasPrefix(s.Metadata, []byte(forRequest)) || s.EphemeralCount() > 0 {
+	if id != x.ID {
+		x = x.c.newConn(id)
+		defer x.close()
+	}
+
+	s, err := x.c.findSession(id, op.Eventual)
+	if err != nil || s.EphemeralCount() > 0 {
 		return
 	}
+
+	// A worker uses its lease for the next item, and an instance for its next registration.
+	of := handler.OpenedFor(s)
+	reused := op.Within(of, queue.Dir) || op.Within(of, discovery.Dir)
+	if of == "" || (reused && of != dir) {
+		return
+	}
+
 	claim := handler.NewClaim(x.Guard)
 	if err := x.endSession(false, claim); err != nil && err.Outcome != op.Decided {
-		x.c.s.log.Debug("couldn't end a session, which will expire", "session", x.ID.String(), "error", err)
+		x.c.s.log.Debug("couldn't end a session, which will expire", "session", id.String(), "error", err)
 	}
-}
-
-// DropSession is Drop for another session.
-func (x *conn) DropSession(id op.SessionID) {
-	other := x.c.newConn(id)
-	defer other.close()
-	other.Drop()
 }
 
 // Confirm sends a keep-alive, and returns the session's timeout after the leader has confirmed it.

@@ -12,22 +12,33 @@ import (
 
 // Tests of the rules for everything that can be held, on a healthy cluster.
 
-// grantKind says how to acquire, renew and release one kind of grant.
+// grantKind says how to acquire, renew and release one kind of grant, and how it differs from the
+// others. Programs rely on these differences.
 type grantKind struct {
+	dir            string
 	acquire        string
 	renew, release string // methods
 	tokenless      string // the release of a program that ignores the URL; "" if there is none
+
+	// The statuses of releases.
+	sessionless   int // at the grant's URL, without a session
+	repeated      int // at the grant's URL, with the key of the first one
+	repeatedPlain int // without a token, with the key of the first one
+	missing       int // without a token, if there is no grant
+	unpermitted   int // without any permission; the grant ends in any case
+
+	leaseStays bool // after the release of the grant for which the lease was opened
 }
 
 var grantKinds = map[string]grantKind{
-	"lock":      {lock, "POST", "DELETE", "DELETE /v1/locks/x"},
-	"semaphore": {semaphore, "POST", "DELETE", "DELETE /v1/locks/x"},
-	"term":      {election, "POST", "DELETE", "DELETE /v1/elections/x"},
-	"member":    {joinGroup, "PUT", "DELETE", "DELETE /v1/groups/x/members/m"},
-	"instance":  {instance + address, "PUT", "DELETE", "DELETE /v1/services/x/instances/i"},
-	"run":       {"POST /v1/once/x?every=1ms", "PUT", "POST", "POST /v1/once/x/fail"},
-	"place":     {"POST /v1/barriers/x/enter?count=1", "PUT", "POST", "POST /v1/barriers/x/leave"},
-	"item":      {"POST /v1/queues/x/receive", "PUT", "POST", ""},
+	"lock":      {"/locks/x", lock, "POST", "DELETE", "DELETE /v1/locks/x", 400, 409, 409, 409, 200, false},
+	"semaphore": {"/locks/x", semaphore, "POST", "DELETE", "DELETE /v1/locks/x", 400, 409, 409, 409, 200, false},
+	"term":      {"/elections/x", election, "POST", "DELETE", "DELETE /v1/elections/x", 400, 409, 409, 409, 200, false},
+	"member":    {"/groups/x", joinGroup, "PUT", "DELETE", "DELETE /v1/groups/x/members/m", 200, 409, 200, 404, 200, false},
+	"instance":  {"/services/x", instance + address, "PUT", "DELETE", "DELETE /v1/services/x/instances/i", 200, 409, 200, 404, 200, true},
+	"run":       {"/once/x", "POST /v1/once/x?every=1ms", "PUT", "POST", "POST /v1/once/x/fail", 400, 409, 200, 409, 403, false},
+	"place":     {"/double-barriers/x", "POST /v1/barriers/x/enter?count=1", "PUT", "POST", "POST /v1/barriers/x/leave", 400, 409, 409, 409, 200, false},
+	"item":      {"/queues/x", "POST /v1/queues/x/receive", "PUT", "POST", "", 200, 200, 0, 0, 200, true},
 }
 
 func forEachGrant(t *testing.T, test func(o *outage, k grantKind)) {
@@ -43,7 +54,16 @@ func forEachGrant(t *testing.T, test func(o *outage, k grantKind)) {
 func (o *outage) acquire(in *reply, k grantKind) *reply {
 	o.Helper()
 	o.pass(3 * time.Second)
-	return o.want(201, in, k.acquire)
+
+	request := k.acquire
+	if in == nil { // a registration opens a lease only with a ttl
+		request = strings.Replace(request, "{", `{"ttl":"15s",`, 1)
+	}
+	g := o.want(201, in, request)
+	if g.Lease != nil {
+		g.Secret = g.Lease.Secret
+	}
+	return g
 }
 
 // keyed sends a request without a body, always with the same idempotency key, and returns the status.
@@ -75,50 +95,63 @@ func TestURLsMeanOneGrant(t *testing.T) {
 	})
 }
 
-// TestKeyPinsRelease: a release without a token means the same grant whenever it is repeated with its key, also if that was none.
+// TestKindsDiffer: each kind of grant keeps the results that programs rely on.
+func TestKindsDiffer(t *testing.T) {
+	forEachGrant(t, func(o *outage, k grantKind) {
+		s := o.session()
+		g := o.acquire(s, k)
+		for _, want := range []int{200, k.repeated} {
+			if got := o.keyed(s, k.release+" "+g.Release); got != want {
+				o.Errorf("the release with a key and a token got %d, want %d", got, want)
+			}
+		}
+
+		g = o.acquire(nil, k)
+		o.want(200, g, k.release+" "+g.Release)
+		o.want(map[bool]int{true: 200, false: 404}[k.leaseStays], nil, "GET /v1/sessions/"+g.Session)
+
+		o.want(k.sessionless, nil, k.release+" "+o.acquire(s, k).Release)
+	})
+}
+
+// TestKeyPinsRelease: a release without a token means the same grant whenever it is repeated with
+// its key, also if that was none.
 func TestKeyPinsRelease(t *testing.T) {
-	for _, held := range []bool{true, false} {
-		forEachGrant(t, func(o *outage, k grantKind) {
-			if k.tokenless == "" {
-				return
-			}
-			member := strings.Contains(k.tokenless, "/groups/") || strings.Contains(k.tokenless, "/services/")
-			s, want := o.session(), 409
-			switch {
-			case held:
-				o.acquire(s, k)
-				want = 200
-			case member:
-				want = 404
-			}
+	forEachGrant(t, func(o *outage, k grantKind) {
+		if k.tokenless == "" {
+			return
+		}
+		release := func(s *reply, which string, want int) {
 			if got := o.keyed(s, k.tokenless); got != want {
-				o.Fatalf("the first release got %d, want %d", got, want)
+				o.Errorf("%s got %d, want %d", which, got, want)
 			}
-			second := o.acquire(s, k)
-			if !member && !strings.Contains(k.tokenless, "/once/") {
-				want = 409
-			}
-			if got := o.keyed(s, k.tokenless); got != want {
-				o.Errorf("the repeated release got %d, want %d", got, want)
-			}
-			o.want(200, s, k.renew+" "+second.Renew)
-		})
-	}
+		}
+
+		held, empty := o.session(), o.session()
+		release(empty, "the release of nothing", k.missing)
+		g := o.acquire(empty, k)
+		release(empty, "its repetition", k.missing)
+		o.want(200, empty, k.release+" "+g.Release)
+
+		o.acquire(held, k)
+		release(held, "the release of a grant", 200)
+		release(held, "its repetition", k.repeatedPlain)
+		g = o.acquire(held, k)
+		release(held, "its repetition beside the next grant", k.repeatedPlain)
+		o.want(200, held, k.renew+" "+g.Renew)
+	})
 }
 
 // TestLeaseEndsWithLastGrant: a lease that was opened for a request outlasts that grant if it has another one.
 func TestLeaseEndsWithLastGrant(t *testing.T) {
 	forEachGrant(t, func(o *outage, k grantKind) {
-		if k.acquire == instance+address { // its lease stays in any case
-			return
-		}
 		first := o.acquire(nil, k)
 		other := o.want(201, first, "POST /v1/locks/other")
 		o.want(204, first, "POST /v1/queues/empty/receive")
 		o.want(200, first, k.release+" "+first.Release)
 		o.want(200, first, "POST "+other.Renew)
 		o.want(200, first, "DELETE "+other.Release)
-		o.want(404, nil, "GET /v1/sessions/"+first.Session)
+		o.want(map[bool]int{true: 200, false: 404}[k.leaseStays], nil, "GET /v1/sessions/"+first.Session)
 	})
 	for _, query := range []string{"", "&delay=5s"} {
 		inOutage(t, "hold"+query, func(o *outage) {
@@ -215,39 +248,30 @@ func TestGrantNeedsNoTick(t *testing.T) {
 	})
 }
 
-// TestAmbiguousRequest: a request without a token is refused if the session has two grants.
+// TestAmbiguousRequest: if a session has two grants, a release needs a token, and a renewal doesn't.
 func TestAmbiguousRequest(t *testing.T) {
 	inOutage(t, "semaphore", func(o *outage) {
 		s := o.session()
 		one := o.want(201, s, lock+"?limit=2&owner=1")
 		o.want(201, s, lock+"?limit=2&owner=2")
 		o.want(400, s, "DELETE /v1/locks/x")
-		o.want(400, s, "POST /v1/locks/x/renew")
+		o.want(200, s, "POST /v1/locks/x/renew")
 		o.want(200, s, "DELETE "+one.Release)
 		o.want(200, s, "DELETE /v1/locks/x")
 	})
 }
 
-// TestHolderWithoutRights: a holder can give up what it has, although it may no longer write there, or even read.
-func TestHolderWithoutRights(t *testing.T) {
-	dirs := []string{"locks", "elections", "groups", "services", "once", "queues"}
+// TestHolderWithoutPermissions: a holder can keep and give up what it has, although it may no
+// longer write there, or even read.
+func TestHolderWithoutPermissions(t *testing.T) {
 	for _, perms := range []string{"r", "a"} {
 		forEachGrant(t, func(o *outage, k grantKind) {
-			if strings.Contains(k.acquire, "barriers") {
-				return
-			}
 			s := o.session()
 			g := o.acquire(s, k)
-			for _, dir := range dirs {
-				if strings.Contains(k.acquire, dir) {
-					o.want(200, nil, "PUT /v1/nodes/"+dir+`/x?acl {"acl":[{"scheme":"world","id":"anyone","perms":"`+perms+`"}]}`)
-				}
-			}
-			want := 200
-			if strings.Contains(k.acquire, "once") { // the result isn't recorded
-				want = 403
-			}
-			o.want(want, s, k.release+" "+g.Release)
+			o.want(200, nil, "PUT /v1/nodes"+k.dir+`?acl {"acl":[{"scheme":"world","id":"anyone","perms":"`+perms+`"}]}`)
+
+			o.want(200, s, k.renew+" "+g.Renew)
+			o.want(k.unpermitted, s, k.release+" "+g.Release)
 			o.wantNodes(s, false)
 		})
 	}

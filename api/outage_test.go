@@ -48,7 +48,7 @@ type reply struct {
 	Election, Service, Leader json.RawMessage
 	Ephemerals                int
 	ExpiresIn                 string `json:"expires_in"`
-	OK                        *reply
+	OK, Lease                 *reply
 }
 
 // begin sends a request such as "POST /v1/locks/x BODY", in a session unless that is nil.

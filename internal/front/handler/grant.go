@@ -8,134 +8,111 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
-	"github.com/coord-kv/coord/internal/recipe/attempt"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
 
-// What all grants have in common: locks, terms, items, instances, members of groups, places in barriers, and runs.
+// The life of a grant: a lock, term, item, instance, member of a group, place in a barrier, or run.
 //
-// A grant is an ephemeral node. Its session doesn't identify it, because the threads of a program share one session, and get the
-// same thing one after the other. Its token does: the zxid that has created the node, or that has begun the term. So each grant
-// comes with URLs that have the token, and a request without a token is given one before it acts.
+// A grant is an ephemeral node. Its session doesn't identify it, because the threads of a program
+// share one session, and get the same thing one after the other. Its token does: the zxid that has
+// created the node, or that has begun the term. So each grant comes with URLs that have the token.
+//
+// A grant passes through these states. In each, somebody else cleans up after a failure.
+//
+//  1. Requested. The recipe writes nodes that are marked with the request's claim (claim.go). If
+//     the client leaves, or the request fails, the member withdraws the claim, if necessary after
+//     an outage. If the member fails, the nodes stay until their session ends or releases them.
+//
+//  2. Waiting. The request also has a request session, which the member keeps alive
+//     (requestsession.go). If the member fails, that session expires, and the state machine
+//     withdraws the claim.
+//
+//  3. Delivered. The member has closed the request session, and only then responds. The grant
+//     no longer depends on the member. If the client fails, its session expires.
+//
+//  4. Held by a connection, only with ?hold (api/hold.go). If the client disconnects, the member
+//     ends the grant. If the member fails or stops, the grant stays as in state 3, because the
+//     client may still be working. A renewal gives the node a new claim, so it outlasts a cleanup
+//     that is still on its way from another member.
+//
+//  5. Ended: by a release (release.go), by the end of its session, or by an operator. A lease that
+//     was opened for the request ends with its last grant.
+//
+// The member's state may be behind, so no cleanup relies on it: the state machine refuses to delete
+// a node of another claim, and to end a session that has one (fsm/claim.go).
 
 // URLs renew and release one grant.
 type URLs struct {
-	Token   op.Zxid
-	Renew   string // if it is "", a keep-alive with Node renews the grant
-	Node    string
-	Release string
-
-	// Parameter is the name of the token in the query (default: token). Old says that members of release 0.6 accept it there.
-	Parameter string
-	Old       bool
+	Token     op.Zxid
+	Parameter string // the name of the token in the query (default: token)
+	Renew     string // if it is "", a keep-alive with Node renews the grant
+	Node      string
+	Release   string
 }
 
-// For returns the URLs for a session. own says that it is a lease that was opened for the request. Without tokens, the URLs have no
-// parameter that a member of release 0.6 would refuse.
-func (u URLs) For(session op.SessionID, own, tokens bool) (renew, release string) {
-	query := "token="
+// For returns the URLs for a session. own says that it is a lease that was opened for the request.
+func (u URLs) For(session op.SessionID, own bool) (renew, release string) {
+	query := "?token="
 	if u.Parameter != "" {
-		query = u.Parameter + "="
+		query = "?" + u.Parameter + "="
 	}
 	query += strconv.FormatUint(uint64(u.Token), 10)
-	renew, release = u.Renew, u.Release
-	if tokens || u.Old {
-		release += "?" + query
+
+	if u.Renew != "" {
+		return u.Renew + query, u.Release + query
 	}
+
 	keepAlive := spec.OfSessions.KeepAlive
 	if own {
 		keepAlive = spec.OfLeases.KeepAlive
 	}
-	switch {
-	case renew != "" && (tokens || u.Old):
-		renew += "?" + query
-	case renew == "" && tokens:
-		renew = keepAlive.URL(session.String()) + "?" + query + "&node=" + url.QueryEscape(u.Node)
-	case renew == "":
-		renew = keepAlive.URL(session.String())
-	}
-	return renew, release
+	return keepAlive.URL(session.String()) + query + "&node=" + url.QueryEscape(u.Node), u.Release + query
 }
-
-// pin returns the token of the grant that a release means, or 0 for whichever the session has.
-//
-// A request without a token but with an idempotency key must mean the same grant each time that it arrives. So its first write only
-// reads the stat of the path that find returns, and a repetition gets that stored result. If find refuses, that is stored too:
-// otherwise the repetition could end a grant that didn't exist the first time.
-func pin(ctx context.Context, x Acquirer, token op.Zxid, find func() (string, error), tokenOf func(*op.Stat) op.Zxid) (op.Zxid, error) {
-	defer x.ForgetKey()
-	if token != 0 || !attempt.Repeats(x) {
-		return token, nil
-	}
-	path, refusal := find()
-	if refusal != nil && !is(refusal, op.NotHolder) && !is(refusal, op.BadRequest) {
-		return 0, refusal
-	}
-	none := &op.Error{Code: op.NotHolder, Outcome: op.Decided, Detail: "the first request with this key has found nothing to end"}
-	res, err := attempt.Once(ctx, x, &op.Txn{Then: []op.Op{&op.Exists{Path: path}}}, refusal, none)
-	switch {
-	case err != nil:
-		return 0, err
-	case res.Results[0].Stat == nil:
-		return 0, none
-	}
-	return tokenOf(res.Results[0].Stat), nil
-}
-
-// pinNode is pin for a grant whose node always has the same path.
-func pinNode(ctx context.Context, x Acquirer, token op.Zxid, path string) (op.Zxid, error) {
-	return pin(ctx, x, token, func() (string, error) { return path, nil }, created)
-}
-
-func created(s *op.Stat) op.Zxid { return s.Czxid }
 
 func is(err error, code op.Code) bool { return errors.Is(err, &op.Error{Code: code}) }
 
-// operator reads the nodes of a session for that session, which needs no right to keep them or to give them up.
+// operator reads the nodes of a session for that session, which needs no permission to keep them or
+// to give them up.
 var operator = []op.Identity{op.Super}
 
-// GiveUp deletes the one node of the session in dir that a release means, and returns its czxid. It is for a holder that has lost
-// the rights that its recipe needs.
-func (c *Conn) GiveUp(ctx context.Context, dir string, means func(path string, node, dir *op.Stat) bool) (op.Zxid, error) {
-	v, err := c.view(ctx, op.ReadOptions{Level: op.Linearizable})
+// ReadingAsOperator returns a Conn whose reads need no permission. Only what concerns the session's
+// own grants may reach the client.
+func (c *Conn) ReadingAsOperator() recipe.Conn { return operatorReads{c} }
+
+type operatorReads struct{ *Conn }
+
+func (c operatorReads) Read(ctx context.Context, o op.Op, ro op.ReadOptions) (*op.Result, error) {
+	v, err := c.view(ctx, ro)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	session, _ := v.Session(c.ID)
-	parent := v.Read(&op.Exists{Path: dir}, operator).Stat
-	var found *op.Delete
-	var token op.Zxid
-	for path := range session.EphemeralsIn(dir) {
-		node := v.Read(&op.Exists{Path: path}, operator).Stat
-		if !means(path, node, parent) {
-			continue
-		}
-		if found != nil {
-			return 0, lock.Ambiguous(dir)
-		}
-		found = &op.Delete{Path: path, If: op.Cond{Version: op.AnyVersion, Mzxid: node.Mzxid}}
-		token = node.Czxid
+
+	res := v.Read(o, operator)
+	if res.Err != nil {
+		return nil, res.Err
 	}
-	if found == nil {
-		return 0, &op.Error{Code: op.NotHolder, Outcome: op.Decided, Path: dir}
-	}
-	_, err = c.Do(ctx, found)
-	return token, err
+	return &res, nil
 }
 
-// orGiveUp returns err, the result of a release, unless that was denied and the session can give up the node at path instead.
-func orGiveUp(ctx context.Context, x Acquirer, err error, path string, token op.Zxid) error {
+// findOwn returns the grant of the session that find reads. A holder that has lost the permission
+// to read still finds its grant. Otherwise its renewal would be refused after it has kept the
+// session, and so the grant, alive.
+func findOwn[T any](x Request, find func(recipe.Conn) (T, error)) (T, error) {
+	found, err := find(x)
 	if !is(err, op.Denied) {
-		return err
+		return found, err
 	}
-	_, own := x.GiveUp(ctx, op.Parent(path), func(p string, node, _ *op.Stat) bool {
-		return p == path && (token == 0 || token == node.Czxid)
-	})
-	return unlessNone(own, err)
+
+	found, ownErr := find(x.ReadingAsOperator())
+	if errors.Is(ownErr, lock.ErrHandover) {
+		return found, ownErr
+	}
+	return found, unlessNone(ownErr, err)
 }
 
-// unlessNone returns the error of GiveUp, or denied if the session had nothing to give up.
+// unlessNone returns err, or denied if err only says that the session has no such grant.
 func unlessNone(err, denied error) error {
 	if is(err, op.NotHolder) {
 		return denied

@@ -61,42 +61,42 @@ func leaveGroup(ctx context.Context, x Request, g *group.Group, in *spec.GroupMe
 	if err := recipe.CheckName(in.Member); err != nil {
 		return nil, err
 	}
+
 	whichever := func() error { return g.Leave(ctx, in.Member, x.Session() != 0) }
-	if err := removeMember(ctx, x, memberPath(in), in.Token, whichever); err != nil {
+	if _, err := release(ctx, x, memberKind(ctx, x, memberPath(in), closeLease, whichever), in.Token); err != nil {
 		return nil, errcode.Explain(err, op.NoNode, "the group %s has no member %s", in.Name, in.Member)
 	}
-	x.Drop()
 	return &spec.GroupLeft{Group: in.Name, ID: in.Member, Left: true}, nil
 }
 
-// removeMember removes the member or instance at path that a request means. whichever does that for a request with neither a token
-// nor an idempotency key.
-func removeMember(ctx context.Context, x Acquirer, path string, named op.Zxid, whichever func() error) error {
-	token, err := pinNode(ctx, x, named, path)
-	switch {
-	case is(err, op.NotHolder): // the first request with this key has found none
-		err = &op.Error{Code: op.NoNode, Outcome: op.Decided, Path: path}
-	case err != nil:
-	case token != 0:
-		err = quit(ctx, x, path, token, named == 0)
-	default:
-		err = whichever()
-	}
-	return orGiveUp(ctx, x, err, path, token)
-}
-
-// quit removes the member that has joined at token. With a session, that must be the member's. If the token is that of an
-// idempotency key, and the member is gone, the request is a repetition, and succeeds like the first one.
-func quit(ctx context.Context, x Acquirer, path string, token op.Zxid, keyed bool) error {
+// memberKind describes the member or instance at path. whichever removes it for a request with
+// neither a token nor an idempotency key.
+func memberKind(ctx context.Context, x Acquirer, path string, lease leaseRule, whichever func() error) *grantKind {
 	g, id := group.At(x, op.Parent(path)), op.Base(path)
-	m, err := g.Member(ctx, id, op.ReadOptions{Level: op.Linearizable})
-	switch owner := m.Stat.EphemeralOwner; {
-	case recipe.Unless(err, op.NoNode) != nil:
-		return err
-	case m.Stat.Czxid != token && keyed:
-		return nil
-	case m.Stat.Czxid == token && x.Session() != 0 && owner != x.Session():
-		return &op.Error{Code: op.NotHolder, Outcome: op.Decided, Detail: id + " belongs to " + owner.String()}
+	read := func() (op.Stat, error) {
+		m, err := g.Member(ctx, id, op.ReadOptions{Level: op.Linearizable})
+		return m.Stat, recipe.Unless(err, op.NoNode)
 	}
-	return g.Quit(ctx, group.Member{ID: id, Stat: op.Stat{Czxid: token}})
+
+	return &grantKind{
+		dir: op.Parent(path), nodes: []string{path}, missing: op.NoNode, lease: lease,
+		end: func(token op.Zxid) (released, error) {
+			if token == 0 {
+				return released{}, whichever()
+			}
+
+			now, err := read()
+			if err != nil {
+				return released{}, err
+			}
+			if owner := now.EphemeralOwner; now.Czxid == token && x.Session() != 0 && owner != x.Session() {
+				return released{}, &op.Error{Code: op.NotHolder, Outcome: op.Decided, Detail: id + " belongs to " + owner.String()}
+			}
+			return released{token: token}, g.Quit(ctx, group.Member{ID: id, Stat: op.Stat{Czxid: token}})
+		},
+		endedBefore: func(token op.Zxid) (bool, error) {
+			now, err := read()
+			return now.Czxid != token, err
+		},
+	}
 }

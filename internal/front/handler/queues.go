@@ -132,7 +132,7 @@ func ReceiveItem(ctx context.Context, x Acquirer, in *spec.Receive, turn *Turn) 
 	if err != nil {
 		return nil, unlessOver(ctx, err)
 	}
-	lease, err := x.Grant(URLs{Token: d.Claim, Node: claimPath(in.Name, d.ID), Release: spec.ReleaseItem.URL(in.Name, d.ID), Old: true})
+	lease, err := x.Grant(URLs{Token: d.Claim, Node: claimPath(in.Name, d.ID), Release: spec.ReleaseItem.URL(in.Name, d.ID)})
 	if err != nil {
 		return nil, err
 	}
@@ -149,20 +149,19 @@ func settleItem(
 	how string, settle func(*queue.Queue, context.Context, string, op.Zxid) error,
 ) func(context.Context, Request, *queue.Queue, *spec.Receipt) (*spec.Settled, error) {
 	return func(ctx context.Context, x Request, q *queue.Queue, in *spec.Receipt) (*spec.Settled, error) {
-		session, err := claimant(ctx, q, in) // none if this is a retry
-		if !is(err, op.NotHolder) {          // the condition of the write alone would also accept a higher token
-			err = settle(q, ctx, in.Item, in.Token)
-		}
-		err = attempt.Excuse(ctx, x, err, op.NotHolder)
-		if how == "returned" && is(err, op.Denied) {
-			x.ForgetKey()
-			err = orGiveUp(ctx, x, err, claimPath(in.Name, in.Item), in.Token)
-		}
+		_, err := release(ctx, x, &grantKind{
+			dir: op.Join(queue.Dir, in.Name), nodes: []string{claimPath(in.Name, in.Item)},
+			storesResult: true, needsPermission: how == "acknowledged", lease: closeUnused,
+			end: func(token op.Zxid) (released, error) {
+				session, err := claimant(ctx, q, in) // none if this is a retry
+				if !is(err, op.NotHolder) {          // the condition of the write alone would also accept a higher token
+					err = settle(q, ctx, in.Item, token)
+				}
+				return released{token: token, session: session}, attempt.Excuse(ctx, x, err, op.NotHolder)
+			},
+		}, in.Token)
 		if err != nil {
 			return nil, err
-		}
-		if session != 0 && session != x.Session() {
-			x.DropSession(session)
 		}
 		return &spec.Settled{Queue: in.Name, ID: in.Item, Settled: how}, nil
 	}

@@ -92,7 +92,7 @@ func (c *Conn) write(ctx context.Context, r *op.Request) *op.Result {
 		if !c.mayOpen() {
 			break
 		}
-		open, res := c.together(ctx, &op.Request{Session: r.Session, Epoch: r.Epoch, Claim: k.id, Op: c.opening()}, r)
+		open, res := c.submitPair(ctx, &op.Request{Session: r.Session, Epoch: r.Epoch, Claim: k.id, Op: c.opening()}, r)
 		if open.Err == nil {
 			c.opened(open.Session)
 		} else if open.Err.Outcome == op.Unknown { // otherwise beginWaiting tries again
@@ -100,7 +100,7 @@ func (c *Conn) write(ctx context.Context, r *op.Request) *op.Result {
 		}
 		return res
 	case k.waiting != nil:
-		closed, res := c.together(ctx, k.closing(), r)
+		closed, res := c.submitPair(ctx, k.closing(), r)
 		if closed.Err != nil {
 			k.lose(closed.Err)
 		}
@@ -109,8 +109,8 @@ func (c *Conn) write(ctx context.Context, r *op.Request) *op.Result {
 	return Submit(ctx, c.Backend, c.Guard, c.Client.Caller(), r)
 }
 
-// together queues a request about the request session, and then sends r, which takes it along.
-func (c *Conn) together(ctx context.Context, own, r *op.Request) (ofOwn, res *op.Result) {
+// submitPair queues a request about the request session, and then sends r, which takes it along.
+func (c *Conn) submitPair(ctx context.Context, own, r *op.Request) (ofOwn, res *op.Result) {
 	audited := c.Guard.Begin(c.Client.Caller(), own)
 	defer func() { audited.End(ofOwn) }()
 	done := make(chan *op.Result, 1)

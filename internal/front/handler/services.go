@@ -152,11 +152,8 @@ func DeregisterInstance(ctx context.Context, x Acquirer, in *spec.InstanceName) 
 	if x.Session() == 0 && in.Token == 0 && attempt.Repeats(x) {
 		return nil, op.Errorf(op.BadRequest, "Idempotency-Key needs Coord-Session here: without a session, the request also ends an override")
 	}
-	path := InstancePath(in)
-	token, _, err := x.Withdraw(path, in.Token)
-	if err == nil {
-		whichever := func() error { return discovery.New(x).Deregister(ctx, in.Service, in.Instance, x.Session() != 0) }
-		err = removeMember(ctx, x, path, token, whichever)
-	}
+
+	whichever := func() error { return discovery.New(x).Deregister(ctx, in.Service, in.Instance, x.Session() != 0) }
+	_, err := release(ctx, x, memberKind(ctx, x, InstancePath(in), keepLease, whichever), in.Token)
 	return &spec.Deregistered{Service: in.Service, ID: in.Instance, Deregistered: true}, noInstance(err, in)
 }

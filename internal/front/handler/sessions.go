@@ -2,11 +2,26 @@ package handler
 
 import (
 	"context"
+	"strings"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/op"
 )
+
+// leaseMark begins the metadata of a lease that a member has opened for a request.
+const leaseMark = "coord: for "
+
+// LeaseFor returns the metadata of a lease that is opened for a request about path.
+func LeaseFor(path string) []byte { return []byte(leaseMark + path) }
+
+// OpenedFor returns the path that LeaseFor got, or "" if a client has opened the session itself.
+func OpenedFor(s fsm.Session) string {
+	if path, ok := strings.CutPrefix(string(s.Metadata), leaseMark); ok {
+		return path
+	}
+	return ""
+}
 
 func newSession(s fsm.Session) spec.Session {
 	return spec.Session{

@@ -165,7 +165,7 @@ type inheritance struct {
 	taken map[string]bool // paths of the nodes that a request of this connection has got
 }
 
-func (x *participant) Withdraw(dir string, token op.Zxid) (op.Zxid, bool, error) {
+func (x *participant) CancelWait(dir string, token op.Zxid) (op.Zxid, bool, error) {
 	mine, err := x.c.recipeRequestOf(x.k.kind, dir, token)
 	if mine == nil || err != nil {
 		return token, false, err
@@ -175,7 +175,8 @@ func (x *participant) Withdraw(dir string, token op.Zxid) (op.Zxid, bool, error)
 	return mine.token, !x.c.settle(mine), nil
 }
 
-func (x *participant) Drop() {}
+// CloseLeaseIfEmpty does nothing, because no request of a WebSocket opens a lease.
+func (x *participant) CloseLeaseIfEmpty(op.SessionID, string) {}
 
 // ForgetKey does nothing, because these requests have no keys.
 func (x *participant) ForgetKey() {}

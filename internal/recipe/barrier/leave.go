@@ -23,7 +23,15 @@ func (d *Double) Leave(ctx context.Context) error {
 	if err != nil || p.round == 0 {
 		return err
 	}
-	return d.over(ctx, p.round)
+
+	// A member that may only read can't end the round, but it has seen that all have left.
+	err = d.over(ctx, p.round)
+	if is(err, op.Denied) {
+		if r, _, readErr := d.Read(ctx, op.ReadOptions{Level: op.Linearizable}); readErr == nil && r.Members == 0 {
+			return nil
+		}
+	}
+	return err
 }
 
 // Quit is like Leave, but doesn't wait for the others.
@@ -48,8 +56,8 @@ func (d *Double) Lost(ctx context.Context) error {
 	return d.removed()
 }
 
-// Path returns the path of the member's node.
-func (d *Double) Path() string { return d.me() }
+// Paths returns the paths of the member's nodes. The first one has its token.
+func (d *Double) Paths() []string { return []string{d.me(), d.here()} }
 
 // Token returns the zxid that has created the member's node, or 0 if the member has left the round in progress.
 func (d *Double) Token(ctx context.Context) (op.Zxid, error) {
@@ -138,7 +146,7 @@ func (d *Double) leave(ctx context.Context, p *place) error {
 	res, err := d.conn.Do(ctx, &op.Txn{Then: []op.Op{me, here, &op.Exists{Path: d.members()}, &op.Exists{Path: d.ready()}}})
 	switch {
 	case err == nil && res.Results[2].Stat.NumChildren == 0 && res.Results[3].Stat != nil:
-		return d.end(ctx)
+		return recipe.Unless(d.end(ctx), op.Denied) // otherwise whoever comes next ends the round
 	case !is(err, op.NoNode) && !is(err, op.BadVersion) && !is(err, op.Denied):
 		return err
 	}

@@ -168,7 +168,24 @@ func Release(ctx context.Context, c recipe.Conn, name string, token op.Zxid) (op
 	return g.Token, g.Release(ctx)
 }
 
+// AllHeld is like Held, but token 0 means all grants that the session has of the lock.
+func AllHeld(ctx context.Context, c recipe.Conn, name string, token op.Zxid) ([]*Grant, error) {
+	return allHeld(ctx, c, name, token, linearizable)
+}
+
 func held(ctx context.Context, c recipe.Conn, name string, token op.Zxid, ro op.ReadOptions) (*Grant, error) {
+	all, err := allHeld(ctx, c, name, token, ro)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(all) > 1:
+		return nil, Ambiguous(all[0].queue.dir)
+	}
+	return all[0], nil
+}
+
+// allHeld returns at least one grant, or an error.
+func allHeld(ctx context.Context, c recipe.Conn, name string, token op.Zxid, ro op.ReadOptions) (all []*Grant, _ error) {
 	dir, err := recipe.Dir(recipe.LocksDir, name)
 	if err != nil {
 		return nil, err
@@ -177,27 +194,42 @@ func held(ctx context.Context, c recipe.Conn, name string, token op.Zxid, ro op.
 	if err != nil {
 		return nil, err
 	}
-	if token == 0 && len(holders) > 1 {
-		return nil, Ambiguous(dir)
-	}
+
 	l := waitQueue{conn: caughtUp(c), dir: dir}
 	for _, h := range holders {
 		if token != 0 && token != h.Token {
 			continue
 		}
-		if kept, err := l.minHoldToken(ctx); err != nil || (kept != 0 && kept != h.Token) {
-			return nil, errors.Join(err, l.notHeldBySession(ctx, name, token))
+		record, granted, err := l.recordOfHolder(ctx, h)
+		if err != nil {
+			return nil, err
 		}
-		record, err := recordOf(ctx, l.conn, dir, h.Token)
-		if err == nil && record == "" && !h.Shared { // a waiter has no record
-			if reader, err := l.downgraded(ctx, h.Path); err != nil || reader != "" {
-				return nil, errors.Join(err, l.notHeldBySession(ctx, name, token))
-			}
+		if granted {
+			queue := waitQueue{conn: c, dir: dir}
+			all = append(all, &Grant{Name: name, Token: h.Token, Path: h.Path, Owner: h.Owner, queue: queue, record: record})
 		}
-		l.conn = c
-		return &Grant{Name: name, Token: h.Token, Path: h.Path, Owner: h.Owner, queue: l, record: record}, err
 	}
-	return nil, l.notHeldBySession(ctx, name, token)
+
+	if all == nil {
+		return nil, l.notHeldBySession(ctx, name, token)
+	}
+	return all, nil
+}
+
+// recordOfHolder returns the record of a participant that is first in the wait queue. granted is
+// false if it still waits for a minimum hold, or for a writer that has become a reader.
+func (l *waitQueue) recordOfHolder(ctx context.Context, h Participant) (record string, granted bool, err error) {
+	if kept, err := l.minHoldToken(ctx); err != nil || (kept != 0 && kept != h.Token) {
+		return "", false, err
+	}
+
+	record, err = recordOf(ctx, l.conn, l.dir, h.Token)
+	if err != nil || record != "" || h.Shared { // a waiter has no record
+		return record, err == nil, err
+	}
+
+	reader, err := l.downgraded(ctx, h.Path)
+	return "", reader == "", err
 }
 
 // Ambiguous returns the error for a request without a token, if its session has several grants in dir.
