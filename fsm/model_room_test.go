@@ -107,6 +107,7 @@ func (m *model) quartersOfGrowth(before *model, scope string, withNotes bool) in
 		case !exists:
 		case change == op.ACLChanged || len(n.data) > maxNote:
 			return 0
+		case path == op.Root && len(n.data) == 0: // it takes no room
 		case before.claims(path, n):
 			quarters = 3
 		case m.terms[path].token != m.zxid || !slices.ContainsFunc(before.below(path), before.inLineOf(path)):

@@ -257,6 +257,8 @@ func (m *model) request(r *op.Request) op.Result {
 	switch {
 	case r.Seq != 0:
 		return m.sequenced(r)
+	case r.Epoch != 0 && m.sessions[r.Session].id != 0 && r.Epoch != m.sessions[r.Session].epoch:
+		return m.refused(op.Superseded, op.Refused)
 	case r.Key != nil:
 		return m.keyed(r)
 	}
