@@ -185,7 +185,12 @@ func (n *Namespace) close(r *op.Request, x *op.CloseSession) op.Result {
 	case r.Session != x.Session && !x.Killed:
 		return no(op.Denied)
 	}
-	if claimed, others := n.claimed(r); r.Claim != 0 && others && len(claimed) == 0 {
+	claimed, others := n.claimed(r)
+	if r.Claim != 0 && others && len(claimed) == 0 {
+		return no(op.Superseded)
+	}
+	conditional := n.stateVersion >= 8 && x.Killed && r.Session != 0 && r.Claim != 0
+	if conditional && (others || len(claimed) == 0) {
 		return no(op.Superseded)
 	}
 	if n.stateVersion >= 6 && r.Claim != 0 && !x.Killed {
