@@ -65,7 +65,7 @@ type Guard struct {
 // New returns a guard.
 func New(c Config) *Guard {
 	g := &Guard{cfg: c}
-	g.selector = audit.Selector{Writes: c.AuditWrites, Owner: g.owner, IsTTL: g.isTTL}
+	g.selector = audit.Selector{Writes: c.AuditWrites, Owner: g.owner, IsTTL: g.isTTL, Leader: g.leader}
 	return g
 }
 

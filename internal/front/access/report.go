@@ -50,6 +50,23 @@ func (g *Guard) owner(path string) op.SessionID {
 	return 0
 }
 
+// leader returns the session that has the term of the election in dir, or 0.
+func (g *Guard) leader(dir string) op.SessionID {
+	v := g.stateNow()
+	if v == nil || v.Line(dir).Held == 0 { // first, because each write of a node comes here
+		return 0
+	}
+
+	super := []op.Identity{op.Super}
+	term := &op.Term{Dir: dir, Token: v.Read(&op.Exists{Path: dir}, super).Stat.Mzxid}
+	if v.Read(term, super).Err == nil {
+		for first := range v.Order(dir) {
+			return v.Owner(op.Join(dir, first.Name))
+		}
+	}
+	return 0
+}
+
 func (g *Guard) isTTL(path string) bool {
 	v := g.stateNow()
 	if v == nil {

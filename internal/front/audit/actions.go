@@ -43,6 +43,7 @@ type Selector struct {
 	Writes bool                           // all writes, not only those that affect security or other clients
 	Owner  func(path string) op.SessionID // of an ephemeral node before the request; 0 for other nodes
 	IsTTL  func(path string) bool         // before the request
+	Leader func(dir string) op.SessionID  // of an election before the request; 0 for other nodes
 }
 
 // Actions returns the actions among operations that are executed in a session, which may be 0.
@@ -59,6 +60,11 @@ func (s *Selector) action(session op.SessionID, o op.Op) (a Action, recorded boo
 	a.Op, recorded = o.Verb().String(), true
 	switch x := o.(type) {
 	case *op.Create:
+		if x.Replace {
+			if a, ends := s.termEnd(session, x.Path); ends {
+				return a, true
+			}
+		}
 		a.Path = x.Path
 		a.Detail = entries(x.ACL)
 		recorded = s.Writes || (len(x.ACL) > 0 && !slices.Equal(x.ACL, op.OpenACL))
@@ -114,7 +120,19 @@ func (s *Selector) change(session op.SessionID, x *op.Set) (Action, bool) {
 			return Action{"transfer_election", op.Parent(x.Path), owner.String()}, true
 		}
 	}
+	if a, ends := s.termEnd(session, x.Path); ends {
+		return a, true
+	}
 	return Action{Op: x.Verb().String(), Path: x.Path}, s.Writes
+}
+
+// termEnd recognises a write to the directory of an election, which removes its leader as a deletion
+// of the leader's node does.
+func (s *Selector) termEnd(session op.SessionID, dir string) (Action, bool) {
+	if leader := s.Leader(dir); leader != 0 && leader != session {
+		return Action{"break_lock", dir, leader.String()}, true
+	}
+	return Action{}, false
 }
 
 // deletion recognises a broken lock by its effect, so the record doesn't depend on the route or client that was used.

@@ -65,7 +65,7 @@ func TestActions(t *testing.T) {
 		{false, 8, "[{delete_recursive /a } {break_lock /locks/a s-7} {kill_session  s-7} " + always},
 		{true, 7, "[{set /a } {delete_recursive /a } {delete /locks/a/lock-0000000001 } {close_session  s-7} " + always},
 	} {
-		s := Selector{Writes: test.writes, Owner: func(string) op.SessionID { return 7 }}
+		s := Selector{Writes: test.writes, Owner: func(string) op.SessionID { return 7 }, Leader: func(string) op.SessionID { return 0 }}
 		var actions []Action
 		for _, step := range s.Actions(test.session, ops...) {
 			actions = append(actions, step.Action)
