@@ -232,7 +232,11 @@ func (x *conn) CloseLeaseIfEmpty(id op.SessionID, dir string) {
 		defer x.close()
 	}
 
-	s, err := x.c.findSession(id, op.Eventual)
+	level := op.Eventual
+	if !handler.HasClaims(x.Guard) {
+		level = op.Linearizable
+	}
+	s, err := x.c.findSession(id, level)
 	if err != nil || s.EphemeralCount() > 0 {
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -24,6 +25,7 @@ type grantKind struct {
 	sessionless   int // at the grant's URL, without a session
 	repeated      int // at the grant's URL, with the key of the first one
 	repeatedPlain int // without a token, with the key of the first one
+	besideNext    int // the same, while the session has a later grant, which stays
 	missing       int // without a token, if there is no grant
 	unpermitted   int // without any permission; the grant ends in any case
 
@@ -31,14 +33,14 @@ type grantKind struct {
 }
 
 var grantKinds = map[string]grantKind{
-	"lock":      {"/locks/x", lock, "POST", "DELETE", "DELETE /v1/locks/x", 400, 409, 409, 409, 200, false},
-	"semaphore": {"/locks/x", semaphore, "POST", "DELETE", "DELETE /v1/locks/x", 400, 409, 409, 409, 200, false},
-	"term":      {"/elections/x", election, "POST", "DELETE", "DELETE /v1/elections/x", 400, 409, 409, 409, 200, false},
-	"member":    {"/groups/x", joinGroup, "PUT", "DELETE", "DELETE /v1/groups/x/members/m", 200, 409, 200, 404, 200, false},
-	"instance":  {"/services/x", instance + address, "PUT", "DELETE", "DELETE /v1/services/x/instances/i", 200, 409, 200, 404, 200, true},
-	"run":       {"/once/x", "POST /v1/once/x?every=1ms", "PUT", "POST", "POST /v1/once/x/fail", 400, 409, 200, 409, 403, false},
-	"place":     {"/double-barriers/x", "POST /v1/barriers/x/enter?count=1", "PUT", "POST", "POST /v1/barriers/x/leave", 400, 409, 409, 409, 200, false},
-	"item":      {"/queues/x", "POST /v1/queues/x/receive", "PUT", "POST", "", 200, 200, 0, 0, 200, true},
+	"lock":      {"/locks/x", lock, "POST", "DELETE", "DELETE /v1/locks/x", 400, 409, 409, 409, 409, 200, false},
+	"semaphore": {"/locks/x", semaphore, "POST", "DELETE", "DELETE /v1/locks/x", 400, 409, 409, 409, 409, 200, false},
+	"term":      {"/elections/x", election, "POST", "DELETE", "DELETE /v1/elections/x", 400, 409, 409, 409, 409, 200, false},
+	"member":    {"/groups/x", joinGroup, "PUT", "DELETE", "DELETE /v1/groups/x/members/m", 200, 409, 200, 200, 404, 200, false},
+	"instance":  {"/services/x", instance + address, "PUT", "DELETE", "DELETE /v1/services/x/instances/i", 200, 409, 200, 200, 404, 200, true},
+	"run":       {"/once/x", "POST /v1/once/x?every=1ms", "PUT", "POST", "POST /v1/once/x/fail", 400, 409, 200, 409, 409, 403, false},
+	"place":     {"/double-barriers/x", "POST /v1/barriers/x/enter?count=1", "PUT", "POST", "POST /v1/barriers/x/leave", 400, 409, 409, 409, 409, 200, false},
+	"item":      {"/queues/x", "POST /v1/queues/x/receive", "PUT", "POST", "", 200, 200, 0, 0, 0, 200, true},
 }
 
 func forEachGrant(t *testing.T, test func(o *outage, k grantKind)) {
@@ -137,8 +139,60 @@ func TestKeyPinsRelease(t *testing.T) {
 		release(held, "the release of a grant", 200)
 		release(held, "its repetition", k.repeatedPlain)
 		g = o.acquire(held, k)
-		release(held, "its repetition beside the next grant", k.repeatedPlain)
+		release(held, "its repetition beside the next grant", k.besideNext)
 		o.want(200, held, k.renew+" "+g.Renew)
+	})
+}
+
+// TestOneKeyForAJob: a program may send one key with its other requests and with each release.
+func TestOneKeyForAJob(t *testing.T) {
+	forEachGrant(t, func(o *outage, k grantKind) {
+		if k.tokenless == "" {
+			return
+		}
+		const push, other = "POST /v1/queues/mails/items", "DELETE /v1/locks/other"
+
+		for _, requests := range [][]string{{push, k.tokenless, other}, {other, k.tokenless, push}} {
+			s := o.session()
+			o.acquire(s, k)
+			o.want(201, s, "POST /v1/locks/other")
+			for _, request := range requests {
+				if got := o.keyed(s, request); got/100 != 2 {
+					o.Errorf("%s got %d among %q", request, got, requests)
+				}
+			}
+			o.wantNodes(s, false)
+		}
+	})
+}
+
+// TestRenewURLAsPath: a program may treat the URL of a renewal as a path, and add its token.
+func TestRenewURLAsPath(t *testing.T) {
+	forEachGrant(t, func(o *outage, k grantKind) {
+		s := o.session()
+		g := o.acquire(s, k)
+		path, query, _ := strings.Cut(g.Renew, "?")
+		token, _, _ := strings.Cut(query, "&")
+		joined, _ := url.JoinPath("/", g.Renew)
+		forms := []string{g.Renew + "&" + token, (&url.URL{Path: g.Renew}).String(), joined}
+		if token == query {
+			forms = append(forms, g.Renew+"?"+token, path+"%3F"+token+"?"+token)
+		}
+
+		renew := func(want int) {
+			for _, form := range forms {
+				o.want(want, s, k.renew+" "+form)
+			}
+			o.pathHeader = g.Renew
+			o.want(want, s, k.renew+" "+g.Renew)
+			o.pathHeader = ""
+		}
+		renew(200)
+		o.want(400, s, k.renew+" "+g.Renew+"&"+token+"0")
+
+		o.want(200, s, k.release+" "+g.Release)
+		o.acquire(s, k)
+		renew(409)
 	})
 }
 
@@ -268,100 +322,13 @@ func TestHolderWithoutPermissions(t *testing.T) {
 		forEachGrant(t, func(o *outage, k grantKind) {
 			s := o.session()
 			g := o.acquire(s, k)
-			o.want(200, nil, "PUT /v1/nodes"+k.dir+`?acl {"acl":[{"scheme":"world","id":"anyone","perms":"`+perms+`"}]}`)
+			o.allow(k.dir, perms)
 
 			o.want(200, s, k.renew+" "+g.Renew)
 			o.want(k.unpermitted, s, k.release+" "+g.Release)
 			o.wantNodes(s, false)
 		})
 	}
-}
-
-// TestHandover: after a transfer, the next term begins when the old leader has stopped.
-func TestHandover(t *testing.T) {
-	transfer := func(o *outage) (next *reply) {
-		next, _ = o.stay(nil, election+"?candidate=next&wait=5m&ttl=5m")
-		o.want(200, nil, election+"/transfer?to=next")
-		o.pass(10 * time.Second)
-		if next.status.Load() != 0 {
-			o.Fatalf("the next leader got %d before the old one had stopped", next.status.Load())
-		}
-		return next
-	}
-	elected := func(o *outage, next *reply, after time.Duration) {
-		o.pass(after)
-		if next.status.Load() != 201 {
-			o.Fatalf("the next leader got %d", next.status.Load())
-		}
-	}
-	inOutage(t, "it resigns", func(o *outage) {
-		s := o.session()
-		old := o.want(201, s, election)
-		next := transfer(o)
-		o.want(409, s, "POST "+old.Renew)
-		o.want(200, s, "DELETE "+old.Release)
-		elected(o, next, time.Second)
-	})
-	inOutage(t, "it closes its connection", func(o *outage) {
-		_, hangUp := o.stay(nil, election+"?hold")
-		next := transfer(o)
-		hangUp()
-		elected(o, next, time.Second)
-	})
-	inOutage(t, "it hangs", func(o *outage) {
-		o.stay(nil, election+"?hold")
-		next := transfer(o)
-		o.want(200, nil, election+"/transfer?to=next") // a repetition doesn't prolong the grace period
-		elected(o, next, 8*time.Second)
-	})
-	inOutage(t, "its lease was lengthened", func(o *outage) {
-		old := o.want(201, nil, election+"?ttl=20s")
-		o.want(200, old, "PATCH /v1/leases/"+old.Session+` {"ttl":"5m"}`)
-		if got := o.want(200, old, "POST "+old.Renew).ExpiresIn; got != "20s" {
-			o.Errorf("the renewal promises %v, want the grace period of 20s", got)
-		}
-	})
-	inOutage(t, "its lease was shortened", func(o *outage) {
-		old, _ := o.stay(nil, election+"?hold&ttl=1m")
-		o.want(200, old, "PATCH /v1/leases/"+old.Session+` {"ttl":"10s"}`)
-		o.pass(time.Minute)
-		next := transfer(o)
-		o.pass(40 * time.Second)
-		if next.status.Load() != 0 {
-			o.Fatalf("the next leader got %d within the grace period", next.status.Load())
-		}
-		elected(o, next, 13*time.Second)
-	})
-	inOutage(t, "it hangs, and the next one withdraws", func(o *outage) {
-		o.stay(nil, election+"?hold")
-		_, withdraw := o.stay(nil, election+"?candidate=next&wait=5m")
-		o.want(200, nil, election+"/transfer?to=next")
-		withdraw()
-		o.pass(18 * time.Second)
-		if leader := o.want(200, nil, "GET /v1/elections/x").Leader; len(leader) > len("null") {
-			o.Errorf("the leader is still %s", leader)
-		}
-	})
-	inOutage(t, "it hangs in the session of the next one", func(o *outage) {
-		old, _ := o.stay(nil, election+"?hold")
-		next, _ := o.stay(old, election+"?candidate=next&wait=5m")
-		o.want(200, nil, election+"/transfer?to=next")
-		elected(o, next, 18*time.Second)
-	})
-}
-
-// TestWriteEndsTerm: a write to the directory of an election tells the leader, and lets the next one in.
-func TestWriteEndsTerm(t *testing.T) {
-	inOutage(t, "set", func(o *outage) {
-		ws, _ := o.dial(o.good, `{"ttl":"1m"}`)
-		ws.ask(`{"id":2,"op":"campaign","name":"x"}`)
-		next, _ := o.stay(nil, election)
-		o.want(200, nil, "PUT /v1/nodes/elections/x mistake")
-		o.pass(time.Second)
-		if told := <-ws.replies; told.Election == nil || next.status.Load() != 201 {
-			o.Errorf("the leader got %+v, and the next candidate %d", told, next.status.Load())
-		}
-	})
 }
 
 // TestResumeFindsOwnGrant: after a reconnect, each request gets the grant that it means, or none.

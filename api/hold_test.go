@@ -178,11 +178,7 @@ func TestHoldEnds(t *testing.T) {
 	w.want("waiting 1")
 	f.s.StartDraining()
 	c.want("lost draining")
-	if got := w.next(); strings.HasPrefix(got, "acquired ") { // what c gave back was w's for a moment
-		w.want("lost draining")
-	} else if got != "failed draining" {
-		t.Fatalf("w: %s", got)
-	}
+	w.want("failed draining")
 	if r := f.send("POST", "/v1/locks/z?wait=1s", ""); r.code() != "draining" {
 		t.Errorf("while draining: %s", r.body)
 	}

@@ -27,6 +27,8 @@ type outage struct {
 	good, bad int
 	client    *http.Client
 	key       string // Idempotency-Key of the next requests; may be ""
+
+	pathHeader string // their X-Coord-Path; may be ""
 }
 
 func inOutage(t *testing.T, name string, test func(o *outage)) {
@@ -34,7 +36,7 @@ func inOutage(t *testing.T, name string, test func(o *outage)) {
 		synctest.Test(t, func(t *testing.T) {
 			c := coordtest.Start(t, 3, coordtest.InMemory())
 			client := &http.Client{Transport: &http.Transport{DialContext: c.Dialer(), DisableKeepAlives: true}}
-			test(&outage{t, c, c.Leader(), (c.Leader() + 1) % 3, client, ""})
+			test(&outage{T: t, Cluster: c, good: c.Leader(), bad: (c.Leader() + 1) % 3, client: client})
 		})
 	})
 }
@@ -45,6 +47,8 @@ type reply struct {
 	ID                        any
 	Session, Secret           string
 	Token, Renew, Release     string
+	Status                    any // of an instance
+	Forced                    bool
 	Election, Service, Leader json.RawMessage
 	Ephemerals                int
 	ExpiresIn                 string `json:"expires_in"`
@@ -61,6 +65,9 @@ func (o *outage) begin(ctx context.Context, member int, in *reply, request strin
 	}
 	if o.key != "" {
 		r.Header.Set("Idempotency-Key", o.key)
+	}
+	if o.pathHeader != "" {
+		r.Header.Set("X-Coord-Path", o.pathHeader)
 	}
 	return o.client.Do(r)
 }
@@ -402,4 +409,29 @@ func TestAskAgainWithoutFormerMember(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The end of a connection that holds a lock with a delay ends no lease that the client still uses.
+func TestDelayEndsOnlyItsLock(t *testing.T) {
+	inOutage(t, "its member has missed another grant", func(o *outage) {
+		first, hangUp := o.stay(nil, lock+"?hold&delay=5s&ttl=1m")
+		o.Partition(o.bad)
+		other := o.want(201, first, "POST /v1/locks/other")
+		hangUp()
+		o.pass(13 * time.Second)
+		o.recover()
+
+		o.want(200, first, "POST "+other.Renew)
+		o.want(201, nil, lock+"?wait=5s")
+	})
+	inOutage(t, "its owner passes the delay after an outage", func(o *outage) {
+		_, hangUp := o.stay(nil, lock+"?hold&delay=1h&owner=a&ttl=10m")
+		o.Partition(o.bad)
+		o.pass(13 * time.Second)
+		hangUp()
+		o.recover()
+
+		o.want(409, nil, lock+"?owner=b")
+		o.want(201, nil, lock+"?owner=a")
+	})
 }

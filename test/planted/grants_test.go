@@ -4,19 +4,28 @@ package planted
 func init() {
 	bugs = append(bugs, []bug{
 		{"grant-key-ignored", "a repeated release with a key frees the next grant of the session", []edit{
-			{"internal/front/handler/grant.go", `if token != 0 || !attempt.Repeats(x) {`, `if token != 0 || !attempt.Repeats(nil) {`},
+			{"internal/front/handler/release.go", `token == 0 && attempt.Repeats(x)`, `token == 0 && attempt.Repeats(nil)`},
 		}, "api:TestKeyPinsRelease"},
 		{"grant-renews-any", "the renewal of a grant that has ended confirms the next one", []edit{
 			{"internal/front/handler/grant.go", `.Stat.Czxid == token`, `.Stat.Czxid >= token`},
 		}, "api:TestURLsMeanOneGrant"},
 		{"grant-time-from-lease", "a grant in an old lease reports the whole ttl, but doesn't renew it", []edit{
-			{"api/connsession.go", `if x.waited || x.secret == "" {`, `if x.waited {`},
+			{"api/connsession.go", `if x.waited || !x.openedLease() {`, `if x.waited {`},
 		}, "api:TestTimeCountsFromGrant"},
 		{"resume-any-mode", "after a reconnect, a writer gets the grant of a reader", []edit{
 			{"internal/front/handler/locks.go", `p.Shared == in.Shared && `, ``},
 		}, "api:TestResumeFindsOwnGrant"},
 		{"transfer-forced", "a transfer starts the next leader while the old one is stopping", []edit{
-			{"internal/recipe/lock/handover.go", `if leader.grace > 0 && next.grace > 0 {`, `if leader.grace < 0 {`},
+			{"internal/recipe/lock/handover.go", `if leader.grace > 0 && enforced {`, `if leader.grace < 0 {`},
 		}, "internal/recipe/lock:TestScenarios"},
+		{"stop-releases-hold", "a member that stops gives a lock away while its holder is still working", []edit{
+			{"api/hold.go", `case !ended && w.c.s.frontend.IsDraining():`, `case ended && w.c.s.frontend.IsDraining():`},
+		}, "test/whole:TestStopKeepsGrants"},
+		{"delay-kills-other-grants", "the end of a connection with a delayed lock ends the other grants of its lease", []edit{
+			{"fsm/claim.go", `return others || len(claimed) == 0`, `return len(claimed) == 0`},
+		}, "api:TestDelayEndsOnlyItsLock"},
+		{"transfer-names-a-node", "a successor that asks again loses its turn", []edit{
+			{"internal/recipe/lock/handover.go", `return h.To, nil`, `return "", nil`},
+		}, "api:TestSuccessorAsksAgain"},
 	}...)
 }

@@ -36,7 +36,8 @@ func (s *conn) takePart() {
 	switch meddle := s.w.chance(10); {
 	case meddle && prize == election:
 		to := fmt.Sprint(500 + s.w.rng.IntN(s.w.profile.Contenders))
-		s.meddled(lock.Transfer(s.ctx, s, election, to, "ops"))
+		_, err := lock.Transfer(s.ctx, s, election, to, "ops")
+		s.meddled(err)
 	case meddle:
 		_, err := lock.Break(s.ctx, s, prize, 0, "ops")
 		s.meddled(err)

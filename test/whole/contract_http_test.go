@@ -25,7 +25,8 @@ type reply struct {
 	zxid   op.Zxid
 	text   string
 
-	Code, Outcome, Event       string
+	Code, Outcome              string
+	Event, Reason              string
 	ID, Session, Secret, Owner string
 	Token, Term                op.Zxid
 	Renew, Release             string
@@ -193,7 +194,7 @@ func (s *httpSession) acquire(a *attempt) (*grant, error) {
 	if lease != nil {
 		header = *lease
 	}
-	hold := a.kind != item && a.kind != onceRun && s.oneIn(3)
+	hold := a.hold && a.kind != item && a.kind != onceRun
 	method, path, body := s.request(a, lease == nil, hold)
 	client := s.client
 	if hold {
@@ -339,12 +340,22 @@ func (t *thing) plainRelease(granted *reply) (method, path string) {
 // holdBy changes a grant into one that lasts as long as its stream of events.
 func (s *httpSession) holdBy(a *attempt, g *grant, events *bufio.Scanner, hangUp func()) {
 	held, lose := context.WithCancelCause(context.Background())
-	go func() { lose(errors.New(s.nextEvent(a, events).text)) }()
+	go func() {
+		r := s.nextEvent(a, events)
+		if s.restarts && (r.Reason == "draining" || r.status == 0) {
+			lose(errInterrupted)
+		} else {
+			lose(errors.New(r.text))
+		}
+	}()
+
 	g.held, g.valid = held, time.Now().Add(never)
+	g.resume = g.renew
 	g.renew, g.abandon = nil, nil
-	if s.faults { // the member may notice the end of the connection first
+	if s.faults && !s.restarts { // the member may notice the end of the connection first
 		g.valid = time.Now()
 	}
+
 	byRequest := g.release
 	g.release = func() bool {
 		gone := s.oneIn(2) && byRequest()

@@ -24,6 +24,7 @@ func TestContract(t *testing.T) {
 	}{
 		{scenario{"healthy", oneMember, func(w *world) { newContract(w, false).play() }}, 10},
 		{scenario{"faults", threeMembers, func(w *world) { newContract(w, true).play() }}, 1},
+		{scenario{"restarts", threeMembers, playRestarts}, 3},
 	} {
 		if given("seeds") {
 			s.seeds = *seeds
@@ -39,6 +40,14 @@ func TestContract(t *testing.T) {
 			logCounts(t, counts)
 		})
 	}
+}
+
+// playRestarts has no other faults than planned restarts, of one member at a time. So a holder with
+// a connection can be judged: it has time to stop after that connection has ended.
+func playRestarts(w *world) {
+	c := newContract(w, true)
+	c.restarts = true
+	c.play()
 }
 
 func oneMember(w *world) {
@@ -58,6 +67,7 @@ const (
 type contract struct {
 	*world
 	faults   bool
+	restarts bool          // all faults are planned restarts
 	ttl      time.Duration // of all sessions
 	things   []*thing
 	end      time.Time
@@ -76,7 +86,7 @@ func newContract(w *world, faults bool) *contract {
 		c.told.Notice += 5 * time.Second // for which a member may be behind without being stale
 	}
 	for i := range 2 + w.rng.IntN(2) {
-		c.things = append(c.things, c.newThing(i))
+		c.things = append(c.things, c.newThing(pick(w, someKinds...), i))
 	}
 	return c
 }
@@ -97,6 +107,12 @@ func (c *contract) play() {
 		}
 	})
 	for c.faults && !passed(c.end) {
+		if c.restarts {
+			c.inflict("restart", terminate, c.between(time.Millisecond, time.Second), pick(c.world, c.members...))
+			c.wait(2 * time.Second)
+			c.Settle()
+			continue
+		}
 		c.injectRandom()
 		c.wait(c.between(time.Second, 8*time.Second))
 	}
@@ -151,6 +167,9 @@ type session interface {
 var (
 	errRefused = errors.New("the thing is taken")
 	errUnknown = errors.New("the outcome is unknown")
+
+	// errInterrupted is why a holder stops whose connection has ended, although its grant may go on.
+	errInterrupted = errors.New("its member has stopped")
 )
 
 // attempt is a request for a thing.
@@ -159,6 +178,7 @@ type attempt struct {
 	client         string // unique
 	owner          string // "" for the default, which is the same for all threads
 	shared         bool
+	hold           bool          // over HTTP, the connection holds it, if its kind allows that
 	delay, atLeast time.Duration // of an exclusive lock; so short that patience covers them
 	alone          bool          // no other thread of the session asks for the thing until this one has released it
 	wait           time.Duration // may be 0
@@ -176,6 +196,7 @@ type grant struct {
 	alive     context.Context // ends when a library gives up the session; may be nil
 
 	renew   func()      // changes the fields above; may be nil
+	resume  func()      // is renew for a grant that a connection has held; may be nil
 	release func() bool // reports whether the grant is certainly gone
 	abandon func()      // does what is needed if the holder never releases; may be nil
 }
@@ -296,7 +317,7 @@ func (p *tenant) work() {
 func (p *tenant) begin(t *thing) (a *attempt) {
 	a = &attempt{
 		thing: t, client: fmt.Sprint(p.name, ".", p.attempts.Add(1)), asked: time.Now(),
-		shared: t.kind == readWrite && p.oneIn(2), alone: t.oncePerSession() || p.oneIn(4),
+		shared: t.kind == readWrite && p.oneIn(2), hold: p.oneIn(3), alone: t.oncePerSession() || p.oneIn(4),
 		wait: oneOf(p.contract, 0, time.Millisecond+p.UpTo(p.ttl), 2*p.ttl, 2*p.ttl).Truncate(time.Millisecond),
 	}
 	if !p.anonymous && !p.oneIn(4) {
@@ -345,13 +366,18 @@ func (p *tenant) use(a *attempt, g *grant) {
 	p.rely(a, g, h)
 	if g.held.Err() != nil {
 		p.count("losses that a holder was told")
-		p.ended(h, fmt.Sprint("its holder was told: ", context.Cause(g.held)))
+		if why := context.Cause(g.held); why == errInterrupted {
+			p.count("connections of holders that a restart ended")
+		} else {
+			p.ended(h, fmt.Sprint("its holder was told: ", why))
+		}
 		if g.alive == nil {
 			g.alive = context.Background()
 		}
 		sleep(g.alive, p.UpTo(stopTime))
 	}
-	if g.alive != nil && g.alive.Err() != nil && p.disturbed() {
+	gaveUp := g.alive != nil && g.alive.Err() != nil && p.disturbed()
+	if gaveUp || context.Cause(g.held) == errInterrupted {
 		g.valid = time.Now()
 	}
 	p.record(func() {

@@ -40,8 +40,10 @@ type thing struct {
 // soleID is the id of each member of a group, and of each instance.
 const soleID = "one"
 
-func (c *contract) newThing(n int) *thing {
-	k := pick(c.world, mutex, mutex, readWrite, readWrite, semaphore, term, term, term, groupSeat, instance, item, onceRun, place)
+// someKinds has each kind, and those with more rules more often.
+var someKinds = []kind{mutex, mutex, readWrite, readWrite, semaphore, term, term, term, groupSeat, instance, item, onceRun, place}
+
+func (c *contract) newThing(k kind, n int) *thing {
 	t := &thing{kind: k, name: fmt.Sprint(k, "-", n), limit: 1}
 	folder := map[kind]string{term: "elections", groupSeat: "groups", instance: "services", item: "queues", onceRun: "once", place: "barriers"}[t.kind]
 	if t.isLock() {

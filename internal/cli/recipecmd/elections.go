@@ -14,6 +14,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/internal/protocol/manual"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -255,7 +256,10 @@ begins when it has stopped. This command doesn't wait for that; coord elections 
 
 A leader that hangs is removed after a grace period: its ttl, but at least 15s, and with coord elect at least
 its --grace plus 5s. To remove it sooner, end its session with coord sessions close. The history shows who has
-transferred the leadership.`,
+transferred the leadership.
+
+The transfer is forced if one of the two runs a client of release 0.6 or earlier, or if you may not create nodes
+in the election. The new leader then begins at once, while the old one is still stopping.`,
 		Example: "  coord elections transfer scheduler --to host-2",
 		Args:    recipeName("an election"),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
@@ -263,7 +267,7 @@ transferred the leadership.`,
 				return err
 			}
 			in.Name, in.By = args[0], cmp.Or(in.By, author(a))
-			_, answer, err := coord.Ask(ctx, a.Client, spec.TransferElection, &in)
+			out, answer, err := coord.Ask(ctx, a.Client, spec.TransferElection, &in)
 			if err != nil {
 				return decided(err, "transfer election %q", args[0])
 			}
@@ -271,7 +275,12 @@ transferred the leadership.`,
 				a.Out.JSON(answer.Body)
 				return nil
 			}
-			a.Note("%s leads as soon as the old leader has stopped; see %s", command.Plain(in.To), command.Proposal("elections show", args[0]))
+
+			// A member of an earlier release doesn't say whether it has used force.
+			a.Note("%s is the next leader; see %s", command.Plain(in.To), command.Proposal("elections show", args[0]))
+			if out.Forced {
+				a.Note("the transfer was forced, so both leaders may work until the old one has noticed; see %s", manual.Ref("docs/guarantees.md#transfers"))
+			}
 			return nil
 		}),
 	})

@@ -59,6 +59,9 @@ func (c *Conn) Log() *slog.Logger { return c.Guard.Log() }
 // Session returns the session, or 0.
 func (c *Conn) Session() op.SessionID { return c.ID }
 
+// StateVersion returns the version of the member's state.
+func (c *Conn) StateVersion() uint32 { return c.Guard.StateVersion() }
+
 // Context ends with the session.
 func (c *Conn) Context() context.Context { return c.Ctx }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
@@ -74,8 +75,8 @@ func release(ctx context.Context, x Acquirer, k *grantKind, named op.Zxid) (rele
 	if err == nil {
 		r, err = k.end(token)
 		if resolved && is(err, op.NotHolder) && k.endedBefore != nil {
-			if repeated, readErr := k.endedBefore(token); repeated || readErr != nil {
-				r, err = released{token: token}, readErr
+			if repeated, why := k.endedBefore(token); repeated || why != nil {
+				r, err = released{token: token}, why
 			}
 		}
 	}
@@ -125,7 +126,18 @@ func resolveToken(ctx context.Context, x Acquirer, k *grantKind) (op.Zxid, error
 		Code: cmp.Or(k.missing, op.NotHolder), Outcome: op.Decided,
 		Detail: "the first request with this key has found nothing to end",
 	}
-	res, err := attempt.Once(ctx, x, &op.Txn{Then: []op.Op{&op.Exists{Path: path}}}, refusal, none)
+	lookUp := &op.Txn{Then: []op.Op{&op.Exists{Path: path}}}
+
+	// Programs send one key with all requests of a job, and none of them repeats another. Members
+	// of release 0.7 find only the plain key, so that comes first while they may get the repetition.
+	if x.StateVersion() >= stateversion.SeparateReleaseKeys {
+		x.SeparateKey()
+	}
+	res, err := attempt.Once(ctx, x, lookUp, refusal, none)
+	if is(err, op.KeyMismatch) {
+		x.SeparateKey()
+		res, err = attempt.Once(ctx, x, lookUp, refusal, none)
+	}
 	if err != nil {
 		return 0, err
 	}

@@ -126,20 +126,19 @@ func noInstance(err error, in *spec.InstanceName) error {
 	return errcode.Explain(err, op.NoNode, "the service %s has no instance %s", in.Service, in.Instance)
 }
 
-// LeaseName returns the name of the lease that a registration opens.
-func LeaseName(service, id string) string { return service + "/" + id }
-
-// UpdateInstance answers spec.UpdateInstance. The lease of a replaced instance isn't an operator's: its reports would otherwise set
-// or end an override of the successor.
+// UpdateInstance answers spec.UpdateInstance.
 func UpdateInstance(ctx context.Context, x Request, in *spec.InstanceStatus) (*spec.Instance, error) {
 	if err := discovery.CheckName(in.Service); err != nil {
 		return nil, err
 	}
-	name, err := x.SessionName()
+
+	// The lease of a registration is never an operator's, also after its instance is gone.
+	of, err := x.OpenedFor()
 	if err != nil {
 		return nil, err
 	}
-	mine := name == LeaseName(in.Service, in.Instance)
+	mine := of == InstancePath(&in.InstanceName)
+
 	i, err := discovery.New(x).SetStatus(ctx, in.Service, in.Instance, discovery.Status(in.Status), in.Reason, mine)
 	return NewInstance(i), noInstance(err, &in.InstanceName)
 }

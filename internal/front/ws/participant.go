@@ -178,8 +178,9 @@ func (x *participant) CancelWait(dir string, token op.Zxid) (op.Zxid, bool, erro
 // CloseLeaseIfEmpty does nothing, because no request of a WebSocket opens a lease.
 func (x *participant) CloseLeaseIfEmpty(op.SessionID, string) {}
 
-// ForgetKey does nothing, because these requests have no keys.
-func (x *participant) ForgetKey() {}
+// ForgetKey and SeparateKey do nothing, because these requests have no keys.
+func (x *participant) ForgetKey()   {}
+func (x *participant) SeparateKey() {}
 
 // cancelWait cancels the wait of a request, and returns when it has ended.
 func (k *recipeRequest) cancelWait() {

@@ -52,6 +52,9 @@ func (r *Registry) Register(ctx context.Context, x Instance, replace bool) (Inst
 			return nil, errNotMine
 		}
 		y, err := r.overridden(ctx, x)
+		was, _ := decode(old.Data)
+		y.replaced = was.Replaced
+		y.initial = was.Initial && x.health() == cmp.Or(was.Own, health{was.Status, was.Reason})
 		return y.data(y.sinceIn(old)), err
 	})
 	if errors.Is(err, errNotMine) || errors.Is(err, &op.Error{Code: op.NoNode}) {
@@ -78,7 +81,11 @@ type joining func(ctx context.Context, id string, data []byte, replace bool) (gr
 // join creates the node of an instance. Until then, an operator can still change the override through the instance's
 // predecessor, so join reads the override again afterwards.
 func (r *Registry) join(ctx context.Context, x Instance, replace bool, enter joining) (Instance, error) {
+	x.initial = x.Status != Passing && x.Reason != ""
 	before, err := r.overridden(ctx, x)
+	if err == nil && replace {
+		before.replaced, err = r.predecessors(ctx, x)
+	}
 	if err != nil {
 		return x, err
 	}
@@ -102,20 +109,25 @@ func (r *Registry) join(ctx context.Context, x Instance, replace bool, enter joi
 
 var errNotMine = errors.New("the instance belongs to another session")
 
-// SetStatus changes the status of an instance and the reason for it. If the instance doesn't belong to this session, the
-// status is an override, or with mine the error is not_holder. The error is no_node if the instance doesn't exist.
+// SetStatus changes the status of an instance and the reason for it. If the instance doesn't belong
+// to this session, see override.go. The error is then not_holder with mine, or if the instance has
+// replaced one of this session. It is no_node if the instance doesn't exist.
 func (r *Registry) SetStatus(ctx context.Context, service, id string, s Status, reason string, mine bool) (Instance, error) {
-	return r.setStatus(ctx, service, id, s, reason, func(now op.Stat) bool { return !mine || now.EphemeralOwner == r.conn.Session() })
+	session := r.conn.Session()
+	return r.setStatus(ctx, service, id, s, reason, func(now group.Member) bool {
+		x, _ := decode(now.Data)
+		return now.Stat.EphemeralOwner == session || !(mine || slices.Contains(x.Replaced, session))
+	})
 }
 
 // Report changes the status of exactly the instance that Register has returned. The error is no_node or not_holder if that no
 // longer exists.
 func (r *Registry) Report(ctx context.Context, x Instance, s Status, reason string) (Instance, error) {
-	return r.setStatus(ctx, x.Service, x.ID, s, reason, func(now op.Stat) bool { return now.Czxid == x.created })
+	return r.setStatus(ctx, x.Service, x.ID, s, reason, func(now group.Member) bool { return now.Stat.Czxid == x.created })
 }
 
 // setStatus fails with not_holder unless the node of the instance is the one that the caller means.
-func (r *Registry) setStatus(ctx context.Context, service, id string, s Status, reason string, meant func(op.Stat) bool) (Instance, error) {
+func (r *Registry) setStatus(ctx context.Context, service, id string, s Status, reason string, meant func(group.Member) bool) (Instance, error) {
 	if err := cmp.Or(CheckName(service), checkHealth(s, reason)); err != nil {
 		return Instance{}, err
 	}
@@ -126,7 +138,7 @@ func (r *Registry) setStatus(ctx context.Context, service, id string, s Status, 
 			return nil, err
 		}
 		owner := old.Stat.EphemeralOwner
-		if !meant(old.Stat) {
+		if !meant(old) {
 			return nil, &op.Error{Code: op.NotHolder, Outcome: op.Decided, Detail: id + " belongs to " + owner.String()}
 		}
 		x, err := instance(service, old)
@@ -136,6 +148,7 @@ func (r *Registry) setStatus(ctx context.Context, service, id string, s Status, 
 		var more []op.Op
 		if owner == r.conn.Session() {
 			x.Status, x.Reason = s, reason
+			x.initial = false
 			x, err = r.overridden(ctx, x)
 		} else {
 			x, more, err = r.override(ctx, x, health{s, reason})

@@ -4,12 +4,17 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
 
 // An override is a status other than passing that an operator has set: any client but the instance's own session. Until an
 // operator ends it, the instance with this id has no better status, whatever it reports and however often it registers.
+//
+// An operator's passing ends the override. If there is none, it replaces the instance's own status,
+// unless that is a failure which the instance has reported with a reason since its registration.
 //
 // The override is a persistent node, because sessions and programs end during a repair. It is below /history, which the rule
 // of the service covers, and where it can't collide with an id. It is set in one transaction with the instance's node, so a
@@ -74,6 +79,7 @@ func (r *Registry) override(ctx context.Context, x Instance, set health) (Instan
 	default:
 		own = x.health()
 	}
+
 	path := overridePath(x.Service, x.ID)
 	switch {
 	case set.Status != Passing:
@@ -81,6 +87,27 @@ func (r *Registry) override(ctx context.Context, x Instance, set health) (Instan
 		return x.with(own, &set), []op.Op{&op.Create{Path: path, Data: data, Parents: true, Replace: true}}, err
 	case old != nil:
 		return x.with(own, nil), []op.Op{&op.Delete{Path: path, If: op.Always}}, nil
+	case own.Status != Passing && own.Reason != "" && !x.initial:
+		// A check that goes on failing isn't reported again, so the instance would look healthy for ever.
+		return x.with(own, nil), nil, nil
 	}
-	return x.with(own, nil), nil, nil
+	return x.with(set, nil), nil, nil
+}
+
+// maxReplaced is the number of predecessors that an instance remembers.
+const maxReplaced = 8
+
+// predecessors returns the sessions of the instances that x is about to replace, the latest first.
+// These aren't operators: the report of a run that is shutting down would otherwise set or end an
+// override of its successor.
+func (r *Registry) predecessors(ctx context.Context, x Instance) ([]op.SessionID, error) {
+	old, err := r.group(x.Service).Member(ctx, x.ID, op.ReadOptions{Level: op.Linearizable})
+	if err != nil {
+		return nil, recipe.Unless(recipe.Unless(err, op.NoNode), op.Denied) // without permission, no replacement succeeds
+	}
+
+	was, _ := decode(old.Data)
+	all := append([]op.SessionID{old.Stat.EphemeralOwner}, was.Replaced...)
+	all = slices.DeleteFunc(all, func(s op.SessionID) bool { return s == 0 || s == r.conn.Session() })
+	return all[:min(len(all), maxReplaced)], nil
 }

@@ -240,12 +240,7 @@ func (e *Election) waitForPredecessor(ctx context.Context, p *queuePosition) err
 
 // lead starts the term. If another candidate should lead first, it moves p to the end instead and returns nil.
 func (e *Election) lead(ctx context.Context, p **queuePosition) (*Term, error) {
-	yield, err := e.outranked(ctx, *p)
-	if yield && err == nil {
-		var named bool
-		named, err = e.isNamed(ctx, *p)
-		yield = !named
-	}
+	yield, err := e.mustYield(ctx, *p)
 	if err != nil {
 		return nil, err
 	}
@@ -257,6 +252,24 @@ func (e *Election) lead(ctx context.Context, p **queuePosition) (*Term, error) {
 		return nil, err
 	}
 	return e.takeTerm(ctx, *p)
+}
+
+// mustYield reports whether a candidate behind p, which is the first one, should lead instead.
+func (e *Election) mustYield(ctx context.Context, p *queuePosition) (bool, error) {
+	if p.rank.Len == 1 || namingScheme(p.name()) != curatorLatch {
+		return false, nil
+	}
+
+	next, err := e.successor(ctx, p)
+	if err != nil || next == e.c.ID {
+		return false, err
+	}
+	if next != "" {
+		if waits, err := e.waits(ctx, next); waits || err != nil {
+			return waits, err
+		}
+	}
+	return e.outranked(ctx, p)
 }
 
 // takeTerm starts a term and records it, in one transaction that checks that the candidate is the first one.
@@ -281,9 +294,6 @@ func (e *Election) takeTerm(ctx context.Context, p *queuePosition) (*Term, error
 // outranked reports whether a candidate behind p has a higher priority, or has the same one and arrived earlier. Only the first
 // candidate calls it, and then moves to the end. This repeats until the best one is the first.
 func (e *Election) outranked(ctx context.Context, p *queuePosition) (bool, error) {
-	if p.rank.Len == 1 || namingScheme(p.name()) != curatorLatch {
-		return false, nil
-	}
 	res, err := e.conn.Read(ctx, &op.Children{Path: e.dir, After: curatorPrefix, Limit: 1, WithData: true}, linearizable)
 	if err != nil {
 		return false, err

@@ -24,12 +24,20 @@ import (
 //   - Its session ends.
 //   - Its grace period is over. The candidate behind it then deletes the node.
 //
-// The timer of the grace period is a TTL node, so the candidates need no clock, and the transfer needn't wait. It also names the
-// successor, which doesn't yield to a higher priority. It has the name of a minimum hold, which other libraries and the limits
-// already allow for, and expires by itself.
+// The timer of the grace period is a TTL node, so the candidates need no clock, and the transfer
+// needn't wait. It has the name of a minimum hold, which other libraries and the limits already
+// allow for, and expires by itself.
 //
-// Candidates of releases up to 0.6 neither resign when asked nor delete a leader's node. If the leader or the successor is one of
-// them, the transfer deletes that node at once.
+// The timer also names the successor, which doesn't yield to a higher priority. A successor that
+// asks again or reconnects has a new node at the end of the wait queue, so the others yield to its
+// id. Nobody waits for a successor that isn't a candidate when the term ends.
+//
+// A leader that campaigns again hasn't necessarily stopped: the request may be from another thread,
+// a late copy, or the repetition after a reconnect. So that doesn't count as a resignation.
+//
+// Candidates of releases up to 0.6 neither resign when asked nor delete a leader's node. If the
+// leader or the successor is one of them, the transfer is forced: it deletes that node at once. So is
+// the transfer of an operator who may not create the timer.
 
 // minGrace is the shortest grace period.
 const minGrace = op.DefaultSessionTimeout
@@ -41,30 +49,48 @@ var ErrHandover = errors.New("the leadership is being transferred")
 type handover struct {
 	Token op.Zxid `json:"token,omitempty"` // the term that is to end; 0 if there was no leader
 	Next  string  `json:"next"`            // name of the successor's node
+	To    string  `json:"to,omitempty"`    // id of the successor; "" from release 0.7
 	By    string  `json:"by,omitempty"`
 }
 
 // Transfer makes the candidate with this id the next leader, whatever its priority. One transaction asks the leader to resign, and
 // deletes the nodes of the candidates between the two. Those that still campaign enter the wait queue again at its end. by is
 // recorded as the one who did it. The error is not_leader_candidate if there is no such candidate, and mixed_dialect if there are
-// candidates of another client library.
-func Transfer(ctx context.Context, c recipe.Conn, name, to, by string) error {
+// candidates of another client library. forced says that the old term has ended at once.
+func Transfer(ctx context.Context, c recipe.Conn, name, to, by string) (forced bool, _ error) {
 	dir, err := recipe.Dir(recipe.ElectionsDir, name)
 	if err != nil {
-		return err
+		return false, err
 	}
-	txn, refusal := planTransfer(ctx, c, name, to, by)
+
+	res, err := transfer(ctx, c, dir, func() (*op.Txn, error) { return planTransfer(ctx, c, name, to, by, true) })
+	if errors.Is(err, &op.Error{Code: op.Denied}) { // only the timer needs more permissions than breaking a lock
+		res, err = transfer(ctx, c, dir, func() (*op.Txn, error) { return planTransfer(ctx, c, name, to, by, false) })
+	}
+	if res == nil || err != nil {
+		return false, err
+	}
+
+	// The result may be that of an earlier request, so it decides, and not the plan. Only a forced
+	// transfer begins with a deletion.
+	return len(res.Results) > 0 && res.Results[0].Count > 0, nil
+}
+
+// transfer executes a plan. The result is nil if there is nothing to do.
+func transfer(ctx context.Context, c recipe.Conn, dir string, plan func() (*op.Txn, error)) (*op.Result, error) {
+	txn, refusal := plan()
 	switch e, _ := errors.AsType[*op.Error](refusal); {
 	case refusal == nil && len(txn.Then) == 0 && !attempt.Repeats(c):
-		return nil
+		return nil, nil
 	case refusal != nil && (e == nil || !slices.Contains([]op.Code{op.NoLock, op.NotLeaderCandidate, op.MixedDialect}, e.Code)):
-		return refusal
+		return nil, refusal
 	}
-	_, err = attempt.Once(ctx, c, txn, refusal, noCandidate(dir, "the first request with this key was refused"))
+
+	res, err := attempt.Once(ctx, c, txn, refusal, noCandidate(dir, "the first request with this key was refused"))
 	if changed(err) {
-		return noCandidate(dir, "the candidates have changed in the meantime; try again")
+		return nil, noCandidate(dir, "the candidates have changed in the meantime; try again")
 	}
-	return err
+	return res, err
 }
 
 func noCandidate(dir, detail string) error {
@@ -72,7 +98,8 @@ func noCandidate(dir, detail string) error {
 }
 
 // planTransfer returns the transaction of a transfer, which fails unless to still exists. It has no writes if there is nothing to do.
-func planTransfer(ctx context.Context, r recipe.Reader, name, to, by string) (*op.Txn, error) {
+// Without timed, it has no timer, and is forced.
+func planTransfer(ctx context.Context, r recipe.Reader, name, to, by string, timed bool) (*op.Txn, error) {
 	i, err := InspectElection(ctx, r, name)
 	if err != nil {
 		return nil, err
@@ -90,7 +117,7 @@ func planTransfer(ctx context.Context, r recipe.Reader, name, to, by string) (*o
 	if leads && at == 0 {
 		return txn, stillLeads(i)
 	}
-	if i.Resigning() { // a repetition must not prolong the grace period
+	if i.Resigning() && timed { // a repetition must not prolong the grace period
 		if h, err := timerOf(ctx, r, i.Dir); err != nil || (h.Token == i.Leader.Token && h.Next == op.Base(next.Path)) {
 			return txn, err
 		}
@@ -98,20 +125,24 @@ func planTransfer(ctx context.Context, r recipe.Reader, name, to, by string) (*o
 	ahead, grace := line[:at], minGrace
 	if leads {
 		ahead, grace = ahead[1:], max(grace, line[0].grace)
-		txn.Then, err = deposing(ctx, r, i, next, by)
+		txn.Then, err = deposing(ctx, r, i, timed && next.grace > 0, by)
 	} else { // the first candidate may begin its term at any moment, and must then be asked too
 		txn.Then = []op.Op{&op.Check{Path: i.Dir, If: op.Cond{Version: op.AnyVersion, Mzxid: i.Leader.Zxid}}}
 	}
 	for _, c := range ahead {
 		txn.Then = append(txn.Then, deleteParticipant(c.Path))
 	}
-	timer := &op.Create{
-		Path: op.Join(i.Dir, locknode.MinHold), Kind: op.TTL, TTL: grace, Replace: true,
-		Data: encode(handover{i.Leader.Token, op.Base(next.Path), by}),
+	if timed {
+		// Replace would keep the TTL of an earlier timer.
+		timer := timerNode(i.Dir, grace, handover{i.Leader.Token, op.Base(next.Path), to, by})
+		txn.Then = append(txn.Then, timer, &op.Delete{Path: timer.Path, If: op.Always}, timer)
 	}
-	// Replace would keep the TTL of an earlier timer.
-	txn.Then = append(txn.Then, timer, &op.Delete{Path: timer.Path, If: op.Always}, timer)
 	return txn, err
+}
+
+// timerNode returns the operation that creates the timer.
+func timerNode(dir string, grace time.Duration, h handover) *op.Create {
+	return &op.Create{Path: op.Join(dir, locknode.MinHold), Kind: op.TTL, TTL: grace, Replace: true, Data: encode(h)}
 }
 
 // stillLeads returns an error for a transfer to a leader that was asked to resign. That can't be taken back, because the leader may
@@ -124,10 +155,11 @@ func stillLeads(i *ElectionInfo) error {
 }
 
 // deposing returns the operations that ask the leader to resign, or that end its term if it can't be asked.
-func deposing(ctx context.Context, r recipe.Reader, i *ElectionInfo, next Participant, by string) ([]op.Op, error) {
+// enforced says that the successor would remove a leader that hangs.
+func deposing(ctx context.Context, r recipe.Reader, i *ElectionInfo, enforced bool, by string) ([]op.Op, error) {
 	leader := i.Holders[0]
 	leader.Path = op.Join(i.Dir, i.Leader.node) // if the leader has changed between the two reads, this node is gone
-	if leader.grace > 0 && next.grace > 0 {
+	if leader.grace > 0 && enforced {
 		data := participantData{Owner: leader.Owner, Label: leader.Label, Priority: leader.Priority, Grace: leader.grace.Milliseconds()}
 		return []op.Op{&op.Set{Path: leader.Path, Data: encode(data), If: op.Always}}, nil
 	}
@@ -209,16 +241,8 @@ func (e *Election) awaitHandover(ctx context.Context, p *queuePosition) (bool, e
 		p.handed = h
 		return true, e.await(ctx, p, watch.Filter{Path: e.dir, Scope: watch.Children, Types: watch.TypesOf(op.Deleted)})
 	}
-	// The condition keeps the grace period of a transfer that has come in the meantime.
-	ops, err := evicting(ctx, e.conn, e.dir, leader, deleteExact(op.Join(e.dir, leader.node), node.Mzxid), p.handed.By)
-	if err != nil {
-		return false, err
-	}
-	do := e.conn.Do
-	if c, ok := e.conn.(Evictor); ok {
-		do = c.Evict
-	}
-	_, err = do(e.conn.Context(), &op.Txn{Then: ops})
+
+	err = e.evict(ctx, p, leader, node.Mzxid)
 	switch {
 	case errors.Is(err, &op.Error{Code: op.Denied}):
 		recipe.Log(e.conn).Warn("the leader hasn't resigned after a transfer, and this candidate may not remove it; end the leader's session",
@@ -230,13 +254,73 @@ func (e *Election) awaitHandover(ctx context.Context, p *queuePosition) (bool, e
 	return true, e.refresh(ctx, p)
 }
 
-// isNamed reports whether the last transfer has named p as the next leader.
-func (e *Election) isNamed(ctx context.Context, p *queuePosition) (bool, error) {
-	if p.handed.Next == p.name() {
-		return true, nil
+// evict ends the term of a leader whose grace period is over. asked is the mzxid of its node: that
+// condition keeps the grace period of a transfer that has come in the meantime.
+func (e *Election) evict(ctx context.Context, p *queuePosition, leader Leader, asked op.Zxid) error {
+	node := deleteExact(op.Join(e.dir, leader.node), asked)
+	ops, err := evicting(ctx, e.conn, e.dir, leader, node, p.handed.By)
+	if err != nil {
+		return err
 	}
-	h, err := timerOf(ctx, e.conn, e.dir)
-	return h.Next == p.name(), err
+	if p.handed.To != "" && p.handed.To != e.c.ID { // the candidates behind p must learn of the successor too
+		ops = append(ops, timerNode(e.dir, minGrace, p.handed))
+	}
+
+	do := e.conn.Do
+	if c, ok := e.conn.(Evictor); ok {
+		do = c.Evict
+	}
+	_, denied := do(e.conn.Context(), &op.Txn{Then: ops})
+	if !errors.Is(denied, &op.Error{Code: op.Denied}) {
+		return denied
+	}
+
+	// A candidate may lack the permission to delete, but it needs that to write the directory. From
+	// state version 7 on, such a write deletes the leader's node too.
+	overwrite := []op.Op{
+		&op.Check{Path: node.Path, If: node.If},
+		&op.Set{Path: e.dir, If: op.Cond{Version: op.AnyVersion, Mzxid: leader.Token}},
+		&op.Check{Path: node.Path, If: op.Cond{Absent: true}},
+	}
+	_, err = do(e.conn.Context(), &op.Txn{Then: append(overwrite, ops[1:]...)})
+	if errors.Is(err, &op.Error{Code: op.NodeExists}) {
+		return denied
+	}
+	return err
+}
+
+// successor returns the id of the candidate that a transfer has named, if no term has begun since.
+// It is "" if there is none.
+func (e *Election) successor(ctx context.Context, p *queuePosition) (string, error) {
+	if p.handed.To == e.c.ID || p.handed.Next == p.name() {
+		return e.c.ID, nil
+	}
+
+	current := op.ReadOptions{Level: op.Sequential, MinZxid: p.zxid}
+	timer, err := e.conn.Read(ctx, &op.Get{Path: e.minHoldPath()}, current)
+	var h handover
+	if err != nil || json.Unmarshal(timer.Data, &h) != nil {
+		return "", recipe.Unless(err, op.NoNode)
+	}
+	if h.Next == p.name() {
+		return e.c.ID, nil
+	}
+
+	dir, err := e.conn.Read(ctx, &op.Exists{Path: e.dir}, current)
+	if err != nil || dir.Stat == nil || dir.Stat.Mzxid > timer.Stat.Mzxid {
+		return "", err
+	}
+	return h.To, nil
+}
+
+// waits reports whether the successor with this id is a candidate. One that has yielded doesn't
+// count: it is of release 0.7, doesn't know that it was named, and would yield again and again.
+func (e *Election) waits(ctx context.Context, id string) (bool, error) {
+	i, err := inspect(ctx, e.conn, e.c.Name, e.dir)
+	if err != nil || i.foreign() != "" {
+		return false, err
+	}
+	return slices.ContainsFunc(i.Waiters, func(c Participant) bool { return c.Owner == id && c.arrived == 0 }), nil
 }
 
 // Transferred reports whether Resign has found that a transfer had asked for it.

@@ -123,7 +123,7 @@ func (s *scenario) command(t *testing.T, d *datadriven.TestData) string {
 	case "break":
 		_, err = Break(t.Context(), admin, word(0), op.Zxid(number(arg(d, "token", "0"))), "ops")
 	case "transfer":
-		err = Transfer(t.Context(), admin, word(0), word(1), "ops")
+		_, err = Transfer(t.Context(), admin, word(0), word(1), "ops")
 	case "pass":
 		dur, _ := time.ParseDuration(word(0))
 		s.pass(uint64(dur.Milliseconds()))

@@ -185,10 +185,20 @@ func (q *Query) Number(name string, lo, hi, def int64) int64 {
 	return v
 }
 
-// Zxid reads a zxid.
+// Zxid reads a zxid. It may be repeated, because programs add the token to the URL of a renewal,
+// which has it already. Some begin that addition with a question mark.
 func (q *Query) Zxid(name string) (z op.Zxid) {
-	s, ok := q.Take(name)
-	if ok && z.UnmarshalText([]byte(s)) != nil {
+	var values []string
+	for p := range q.find(name) {
+		p.taken = true
+		values = slices.AppendSeq(values, strings.SplitSeq(p.value, "?"+name+"="))
+	}
+	values = slices.Compact(values)
+
+	switch {
+	case len(values) > 1:
+		q.Faults.Add(name, "is given more than once")
+	case len(values) == 1 && z.UnmarshalText([]byte(values[0])) != nil:
 		q.Faults.Add(name, "must be a zxid: a decimal number")
 	}
 	return z

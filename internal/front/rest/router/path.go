@@ -78,11 +78,12 @@ func OriginalPath(arrived string, header []string) (string, error) {
 	if len(header) == 0 {
 		return arrived, nil
 	}
-	if len(header) > 1 || !mayArriveAs(header[0], arrived) {
+	sent, _ := SplitRenewal(header[0])
+	if len(header) > 1 || !mayArriveAs(sent, arrived) {
 		return "", problem.WithHint(0, op.BadRequest, "A proxy must pass the path on as it is, apart from a prefix that it removes.",
 			"a proxy has changed the URL: its path is %.200q, but %s says that it was %.200q", arrived, spec.PathHeader, strings.Join(header, ", "))
 	}
-	return header[0], nil
+	return sent, nil
 }
 
 var slashes = regexp.MustCompile(`//+`)
