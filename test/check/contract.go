@@ -116,7 +116,7 @@ func (c *Contract) noticed() error {
 		case ended.IsZero():
 		case h.Confirmed.After(ended):
 			return fmt.Errorf("false confirmation: %s was confirmed to %v at %s, but at %s, %s", h.Thing, h, clock(h.Confirmed), clock(ended), news)
-		case h.Until.Sub(ended) > c.Notice:
+		case h.Until.After(h.From) && h.Until.Sub(ended) > c.Notice: // a paused client may never rely on its grant
 			return fmt.Errorf("unnoticed end: %v has relied on %s for more than %v after %s, when %s", h, h.Thing, c.Notice, clock(ended), news)
 		}
 	}

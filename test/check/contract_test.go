@@ -51,6 +51,11 @@ func TestContract(t *testing.T) {
 			force(s, Force{Token: 1, Done: true})
 			s.a.Confirmed = second(20)
 		}},
+		{"a grant that arrives too late to be used", "", func(s story) {
+			force(s, Force{Token: 1, Done: true})
+			s.a.From, s.a.Until = second(50), second(50)
+			s.Waits = nil
+		}},
 		{"a holder that the fence refuses", "unnoticed end", func(s story) {
 			force(s, Force{})
 			s.b.Ended = second(25)
