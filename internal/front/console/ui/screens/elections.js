@@ -52,8 +52,9 @@ function Details({ name = '' }) {
   const [leader] = election.holders.rows
   const confirm = (to = '') => ask({
     title: `Make ${to} the leader?`,
-    text: 'The leader is asked to stop, and the new term begins after that. The candidates in between go to the end of the wait queue.',
-    button: 'Transfer', done: 'The leader was asked to stop', command: transfer(name, to),
+    text: 'The leader is asked to stop, and the new term begins after that, unless the transfer has to be forced. The candidates in between go to the end of the wait queue.',
+    button: 'Transfer', command: transfer(name, to),
+    done: (answer) => answer?.forced ? 'The transfer was forced: the old leader may still be working' : 'The leader was asked to stop',
   })
   return html`
     <${DetailsHead} name=${name} />
