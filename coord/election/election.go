@@ -32,6 +32,7 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/coord/internal/hold"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
@@ -119,7 +120,8 @@ func (e *Election) Campaign(ctx context.Context) (*Term, error) {
 // client can't prove any more that it is the leader. lead should then return soon, and Run campaigns again. Run ignores
 // what lead returned in this case.
 //
-// Run also campaigns again after a step-down: a call of Term.Resign by lead or another goroutine.
+// Run also campaigns again after a step-down: a call of Term.Resign by lead or another goroutine. It
+// begins at most one such term a second.
 //
 // Run resigns and returns in these cases:
 //
@@ -137,9 +139,9 @@ func (e *Election) Run(ctx context.Context, lead func(ctx context.Context, term 
 type outcome int
 
 const (
-	interrupted       outcome = iota // the function's result doesn't count
-	returned                         // the function has returned while it was the leader
-	failedAndResigned                // the function has resigned, and returned an error of its own
+	interrupted outcome = iota // the function's result doesn't count
+	steppedDown                // the same, because of a call of Resign
+	returned                   // the function has returned while it was the leader, or has failed and resigned
 )
 
 // run is Run. The outcome is interrupted unless the error is the result of lead.
@@ -150,16 +152,43 @@ func (e *Election) run(ctx context.Context, lead func(context.Context, *Term) er
 			return interrupted, err
 		}
 
+		began := time.Now()
 		how, err := t.lead(ctx, lead)
+		if how == steppedDown {
+			e.pauseAfter(ctx, began, err)
+		}
+
 		switch {
 		case e.s.Context().Err() != nil:
 			return interrupted, context.Cause(e.s.Context())
 		case ctx.Err() != nil:
 			return interrupted, context.Cause(ctx)
-		case how != interrupted:
+		case how == returned:
 			return how, err
 		}
 	}
+}
+
+// minTermInterval keeps a function that resigns at once from running in a busy loop.
+const minTermInterval = time.Second
+
+// pauseAfter follows a step-down from a term. result is that of its function.
+func (e *Election) pauseAfter(ctx context.Context, began time.Time, result error) {
+	if isFailure(result) {
+		recipe.Log(e.s.Conn()).Warn("the leader's function has failed after Resign; campaigning again",
+			"election", e.c.Name, "error", result)
+	}
+
+	ctx, cancel := hold.Within(ctx, e.s.Context())
+	defer cancel()
+	_ = wakeup.Sleep(ctx, minTermInterval-time.Since(began)) // the caller checks both contexts
+}
+
+// isFailure reports whether the result of a leader's function is an error that the end of its term
+// doesn't explain.
+func isFailure(result error) bool {
+	explained := errors.Is(result, context.Canceled) || errors.Is(result, ErrNotLeader) || errors.Is(result, coord.ErrStaleToken)
+	return result != nil && !explained
 }
 
 // lead calls f, and ends the term, also if f panics.
@@ -206,12 +235,13 @@ func (t *Term) afterResign(ctx context.Context, r *resignation, result error) ou
 		return interrupted
 	}
 
-	causedByResign := errors.Is(result, context.Canceled) || errors.Is(result, ErrNotLeader) ||
-		errors.Is(result, coord.ErrStaleToken)
-	if result == nil || causedByResign || !r.byFunction || t.won.Transferred() {
+	switch {
+	case t.won.Transferred():
 		return interrupted
+	case r.byFunction && isFailure(result):
+		return returned
 	}
-	return failedAndResigned
+	return steppedDown
 }
 
 // Term is the time for which a candidate is the leader, until it resigns or loses the leadership.
@@ -246,6 +276,8 @@ func (t *Term) Context() context.Context { return t.hold.Context() }
 // goes on trying to resign, and the term ends with the session at the latest.
 //
 // Call Resign also after the context has ended, once the work has stopped: after a Transfer, the next leader waits for it.
+// Resign doesn't wait for the function of Run or Keep, so a call from another goroutine lets the next
+// leader begin while that function is still stopping.
 func (t *Term) Resign(ctx context.Context) error {
 	// The call is recorded before the context ends, so Run knows why its function has returned.
 	r := &resignation{byFunction: ctx.Value(leading{t}) != nil, done: make(chan struct{})}

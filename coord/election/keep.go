@@ -22,8 +22,7 @@ func RetryAfter(pause time.Duration) Option { return func(c *lock.Candidacy) { c
 // coord.Keeper.Run.
 //
 // So one error of lead ends Keep, which returns that error as it is. A service should use
-// RetryAfter. A step-down with Term.Resign never ends Keep, whatever lead returns after it. If Run
-// would return that error, k reports it as a gap.
+// RetryAfter. After a step-down with Term.Resign, Keep campaigns again as Run does.
 func Keep(ctx context.Context, k *coord.Keeper, name string, lead func(ctx context.Context, term *Term) error, opts ...Option) error {
 	var notBefore time.Time
 	var failure error // of lead; Run still begins again after some errors
@@ -56,7 +55,7 @@ func Keep(ctx context.Context, k *coord.Keeper, name string, lead func(ctx conte
 			return err
 		case e.c.Retry != nil:
 			notBefore = time.Now().Add(*e.c.Retry)
-		case how == returned:
+		default:
 			failure, log = result, recipe.Log(s.Conn())
 			return err
 		}

@@ -35,9 +35,9 @@ func resignedElsewhere(w *clustertest.World, result error, waits bool) leadFunc 
 // TestStepDown: after Resign, Keep and Run campaign again.
 func TestStepDown(t *testing.T) {
 	for _, c := range []struct {
-		name    string
-		first   func(*clustertest.World) leadFunc
-		endsRun error
+		name  string
+		first func(*clustertest.World) leadFunc
+		ends  error
 	}{
 		{name: "the function resigns", first: func(*clustertest.World) leadFunc {
 			return func(ctx context.Context, term *election.Term) error { return term.Resign(ctx) }
@@ -49,7 +49,7 @@ func TestStepDown(t *testing.T) {
 				return ctx.Err()
 			}
 		}},
-		{name: "the function fails and resigns", endsRun: errDatabase, first: func(*clustertest.World) leadFunc {
+		{name: "the function fails and resigns", ends: errDatabase, first: func(*clustertest.World) leadFunc {
 			return func(ctx context.Context, term *election.Term) error {
 				defer term.Resign(ctx)
 				return errDatabase
@@ -80,22 +80,42 @@ func TestStepDown(t *testing.T) {
 				}
 
 				err := election.Keep(w.Context(), w.Client.Keeper(nil), "boss", lead)
-				if err != nil || terms != 2 {
-					w.Errorf("Keep: %v after %d terms; want nil after 2", err, terms)
+				if err != c.ends || (terms == 2) != (c.ends == nil) {
+					w.Errorf("Keep: %v after %d terms; want %v, and a second term unless that is an error", err, terms, c.ends)
 				}
 
 				terms = 0
 				err = election.New(w.Session(), "boss").Run(w.Context(), lead)
-				if err != c.endsRun || (terms == 2) != (c.endsRun == nil) {
-					w.Errorf("Run: %v after %d terms; want %v, and a second term unless that is an error", err, terms, c.endsRun)
+				if err != c.ends || (terms == 2) != (c.ends == nil) {
+					w.Errorf("Run: %v after %d terms; want %v, and a second term unless that is an error", err, terms, c.ends)
 				}
 			})
 		})
 	}
 }
 
-// TestFailureAfterResignIsReported: the error doesn't end Keep, but it is a gap, and the pause of
-// RetryAfter applies.
+// TestStepDownIsNoBusyLoop: a function with a deferred Resign runs once a second of virtual time.
+func TestStepDownIsNoBusyLoop(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx, cancel := context.WithTimeout(w.Context(), 2500*time.Millisecond)
+		defer cancel()
+
+		terms := 0
+		election.Keep(ctx, w.Client.Keeper(nil), "boss", func(ctx context.Context, term *election.Term) error {
+			defer term.Resign(ctx)
+			terms++
+			if terms > 10 {
+				cancel()
+			}
+			return nil
+		})
+		if terms != 3 {
+			w.Errorf("Keep has begun %d terms, want 3", terms)
+		}
+	})
+}
+
+// TestFailureAfterResignIsReported: with RetryAfter, the error is a gap, and the pause applies.
 func TestFailureAfterResignIsReported(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {
 		var terms, failures int
