@@ -84,8 +84,8 @@ func TestNextLockOfScript(t *testing.T) {
 				s.acquire(b)
 				s.release(b)
 			}
-			if got := os.Getenv("COORD_EARLIER_LOCKS"); strings.Contains(got, ",") {
-				s.Errorf("COORD_EARLIER_LOCKS is %q; want only the lock that is held", got)
+			if got := os.Getenv("COORD_SESSION_LOCKS"); strings.Count(got, ",") > 1 {
+				s.Errorf("COORD_SESSION_LOCKS is %q; want only the lock that is held, and the last one", got)
 			}
 			s.release(a)
 		}},
@@ -115,10 +115,16 @@ func TestNextLockOfScript(t *testing.T) {
 			s.release(a)
 			s.must("rm", "-R", "/history/locks/"+a)
 		}},
-		{name: "variables unset", refusal: "COORD_LOCK", before: func(s lockScript, a, _ string) {
+		{name: "released, and the token unset", before: func(s lockScript, a, _ string) {
+			s.acquire(a)
+			s.release(a)
+			s.Setenv("COORD_FENCING_TOKEN", "")
+		}},
+		{name: "variables unset", refusal: "COORD_SESSION_LOCKS", before: func(s lockScript, a, _ string) {
 			s.acquire(a)
 			s.loseSession()
 			s.Setenv("COORD_LOCK", "")
+			s.Setenv("COORD_SESSION_LOCKS", "")
 		}},
 		{name: "too much to list", refusal: "session_expired", before: func(s lockScript, _, b string) {
 			s.acquire("/" + strings.Repeat("é", 100) + strings.Repeat("/"+strings.Repeat("é", 100), 7))
@@ -128,7 +134,7 @@ func TestNextLockOfScript(t *testing.T) {
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			for _, name := range []string{"COORD_SESSION", "COORD_LOCK_SESSION", "COORD_EARLIER_LOCKS"} {
+			for _, name := range []string{"COORD_SESSION", "COORD_LOCK_SESSION", "COORD_SESSION_LOCKS"} {
 				t.Setenv(name, "")
 			}
 			c.before(lockScript{t}, fmt.Sprint("a, b=", i), fmt.Sprint("b", i))

@@ -254,8 +254,8 @@ func transfer(g *command.Globals) *cobra.Command {
 		Long: `Make a candidate the next leader, whatever its priority. The old leader is asked to stop, and the new one
 begins when it has stopped. This command doesn't wait for that; coord elections watch shows it.
 
-A leader that hangs is removed after a grace period: its ttl, but at least 15s, and with coord elect at least
-its --grace plus 5s. To remove it sooner, end its session with coord sessions close. The history shows who has
+A leader that hangs is removed after a grace period: its ttl, but at least 15s, and with coord elect its --ttl
+plus --grace plus 5s. To remove it sooner, end its session with coord sessions close. The history shows who has
 transferred the leadership.
 
 The transfer is forced if one of the two runs a client of release 0.6 or earlier, or if you may not create nodes

@@ -306,7 +306,7 @@ can share it, and it ends when the last one is released.
 
 -o raw prints lines for a shell to evaluate; do that for each lock. They set COORD_LOCK, COORD_FENCING_TOKEN,
 COORD_SESSION and COORD_SESSION_SECRET. COORD_LOCK_SESSION marks a session that was made for a lock, and
-COORD_EARLIER_LOCKS lists its other locks.
+COORD_SESSION_LOCKS lists its locks. A further lock has the ttl of that session, so leave out --ttl.
 
 Once that session has ended, the next lock gets a new one if the histories of its locks show that all were released.
 Otherwise the command fails, so that the script doesn't go on without a lock. A history has only the last 64 holders,
@@ -354,7 +354,7 @@ Exit code 3: the session has ended. Exit code 4: the lock is held.`,
 
 			printGranted(a, got, answer, cmp.Or(got.Secret, w.Secret))
 			if a.Output == "raw" && (madeForLock || got.Secret != "") {
-				printEarlierLocks(a, earlier)
+				printSessionLocks(a, append(earlier, scriptLock{name: args[0], token: command.Decimal(got.Token)}))
 			}
 			return nil
 		}),

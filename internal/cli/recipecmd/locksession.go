@@ -27,14 +27,19 @@ type scriptLock struct {
 }
 
 // scriptLocks returns the locks that the environment lists. There is at least one, whose name is
-// empty if the script has unset it.
+// empty if the script has unset the variables.
 func scriptLocks() (locks []scriptLock) {
-	for entry := range strings.FieldsFuncSeq(os.Getenv("COORD_EARLIER_LOCKS"), func(r rune) bool { return r == ',' }) {
+	list := os.Getenv("COORD_SESSION_LOCKS")
+	if list == "" { // an earlier release of the command has acquired the lock
+		return []scriptLock{{name: os.Getenv("COORD_LOCK"), token: os.Getenv("COORD_FENCING_TOKEN")}}
+	}
+
+	for entry := range strings.SplitSeq(list, ",") {
 		escaped, token, _ := strings.Cut(entry, "=")
 		name, _ := url.QueryUnescape(escaped)
 		locks = append(locks, scriptLock{name: name, token: token})
 	}
-	return append(locks, scriptLock{name: os.Getenv("COORD_LOCK"), token: os.Getenv("COORD_FENCING_TOKEN")})
+	return locks
 }
 
 // unreleasedLocks returns the script's locks, except those that this session is known to have
@@ -59,25 +64,23 @@ func unreleasedLocks(ctx context.Context, a *command.Invocation, session string)
 	return slices.DeleteFunc(locks, func(l scriptLock) bool { return l.ended == lock.Released })
 }
 
-// maxEarlierLocks limits COORD_EARLIER_LOCKS in bytes, because a large variable keeps a shell from
+// maxSessionLocks limits COORD_SESSION_LOCKS in bytes, because a large variable keeps a shell from
 // starting programs.
-const maxEarlierLocks = 4096
+const maxSessionLocks = 4096
 
-// printEarlierLocks prints the assignment of COORD_EARLIER_LOCKS, unless that stays empty.
-func printEarlierLocks(a *command.Invocation, locks []scriptLock) {
+// printSessionLocks prints the assignment of COORD_SESSION_LOCKS.
+func printSessionLocks(a *command.Invocation, locks []scriptLock) {
 	var entries []string
 	for _, l := range locks {
 		entries = append(entries, url.QueryEscape(l.name)+"="+l.token)
 	}
 
 	list := strings.Join(entries, ",")
-	if len(list) > maxEarlierLocks { // without the list, the session must never be replaced
+	if len(list) > maxSessionLocks { // without the list, the session must never be replaced
 		a.Out.Line("export COORD_LOCK_SESSION=")
 		list = ""
 	}
-	if list != "" || os.Getenv("COORD_EARLIER_LOCKS") != "" {
-		a.Out.Line("export COORD_EARLIER_LOCKS=%s", command.ShellQuote(list))
-	}
+	a.Out.Line("export COORD_SESSION_LOCKS=%s", command.ShellQuote(list))
 }
 
 // endedWith explains the error of a session that has ended, and whose lock l may have ended with it.
@@ -86,7 +89,7 @@ func endedWith(err error, session string, l scriptLock) error {
 	e.Why = fmt.Sprintf("session_expired: session %s has ended, and ", session)
 	switch {
 	case l.name == "":
-		e.Why += "without COORD_LOCK, it isn't known whether its lock was released"
+		e.Why += "without COORD_SESSION_LOCKS, it isn't known whether its lock was released"
 	case l.ended == "":
 		e.Why += fmt.Sprintf("its lock %q may have been lost: the lock's history shows no release", l.name)
 	default:
