@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
@@ -239,4 +241,20 @@ func (f *fixture) term() string {
 	var e struct{ Leader struct{ Term string } }
 	json.Unmarshal(f.must("GET", "/v1/elections/boss", "").body, &e)
 	return e.Leader.Term
+}
+
+// TestDeniedHoldStays: a holder that is told to stop because it has lost its permissions has time
+// for that.
+func TestDeniedHoldStays(t *testing.T) {
+	f := newClosed(t)
+	f.administer(&op.SetLevel{Level: stateversion.Newest}, &op.SetRule{Path: "/locks", ACL: only("shop")})
+	h := f.follow(t, "/v1/locks/x?hold&owner=a&ttl=10m\n"+as("shop"))
+	h.acquires()
+
+	f.administer(&op.SetRule{Path: "/locks", ACL: only("eve")})
+	h.want("lost denied")
+	h.want("EOF")
+	if r := f.send("POST", "/v1/locks/x", "", as("eve")); r.code() != "lock_held" {
+		t.Errorf("another client got %s, want lock_held", r.body)
+	}
 }

@@ -24,14 +24,23 @@ func (o *outage) wantStatus(status string) {
 }
 
 func TestPassingFromOperator(t *testing.T) {
-	inOutage(t, "it ends an override, and then sets the status", func(o *outage) {
-		o.want(201, o.session(), instance+` {"address":"10.0.0.1","port":1,"status":"critical","reason":"starting"}`)
-		o.want(200, nil, setCritical)
-
-		o.want(200, nil, setPassing)
-		o.wantStatus("critical")
+	inOutage(t, "it sets the status", func(o *outage) {
+		s := o.session()
+		o.want(201, s, instance+` {"address":"10.0.0.1","port":1,"status":"critical","reason":"starting"}`)
 		o.want(200, nil, setPassing)
 		o.wantStatus("passing")
+
+		o.want(200, s, `PATCH /v1/services/x/instances/i {"status":"warning"}`)
+		o.want(200, nil, setPassing)
+		o.wantStatus("passing")
+	})
+	inOutage(t, "it only ends an override, however often it arrives", func(o *outage) {
+		o.want(201, o.session(), instance+` {"address":"10.0.0.1","port":1,"status":"warning"}`)
+		o.want(200, nil, setCritical)
+		for range 3 {
+			o.want(200, nil, setPassing)
+			o.wantStatus("warning")
+		}
 	})
 	inOutage(t, "it doesn't hide a report", func(o *outage) {
 		s := o.session()

@@ -367,6 +367,17 @@ func TestRenewedHold(t *testing.T) {
 			}
 		})
 	}
+	inOutage(t, "at the URL of the grant", func(o *outage) {
+		for _, k := range []grantKind{grantKinds["member"], grantKinds["instance"], grantKinds["place"]} {
+			s := o.session()
+			g, hangUp := o.stay(s, withHold(k.acquire))
+			o.want(200, s, k.renew+" "+g.Renew)
+			o.pass(time.Second)
+			hangUp()
+			o.pass(time.Second)
+			o.wantNodes(s, false)
+		}
+	})
 	inOutage(t, "delay", func(o *outage) {
 		s, hangUp := o.stay(nil, lock+"?hold&delay=1s&ttl=10m")
 		o.want(200, s, lock+"/renew")
@@ -434,4 +445,14 @@ func TestDelayEndsOnlyItsLock(t *testing.T) {
 		o.want(409, nil, lock+"?owner=b")
 		o.want(201, nil, lock+"?owner=a")
 	})
+}
+
+// withHold adds the parameter hold to a request.
+func withHold(request string) string {
+	words := append(strings.SplitN(request, " ", 3), "")
+	separator := "?"
+	if strings.Contains(words[1], "?") {
+		separator = "&"
+	}
+	return words[0] + " " + words[1] + separator + "hold " + words[2]
 }

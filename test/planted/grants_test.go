@@ -19,7 +19,7 @@ func init() {
 			{"internal/recipe/lock/handover.go", `if leader.grace > 0 && enforced {`, `if leader.grace < 0 {`},
 		}, "internal/recipe/lock:TestScenarios"},
 		{"stop-releases-hold", "a member that stops gives a lock away while its holder is still working", []edit{
-			{"api/hold.go", `case !ended && w.c.s.frontend.IsDraining():`, `case ended && w.c.s.frontend.IsDraining():`},
+			{"api/hold.go", `(w.c.s.frontend.IsDraining() || denied)`, `denied`},
 		}, "test/whole:TestStopKeepsGrants"},
 		{"delay-kills-other-grants", "the end of a connection with a delayed lock ends the other grants of its lease", []edit{
 			{"fsm/claim.go", `return others || len(claimed) == 0`, `return len(claimed) == 0`},

@@ -100,15 +100,14 @@ func (c *contract) holdEverything() (all []*stopped) {
 		{name: "hold", open: inNewLease, hold: true},
 		{name: "hold-with-delay", open: inNewLease, hold: true, delay: time.Second},
 		{name: "hold-in-own-lease", open: inOwnLease, hold: true},
-		{name: "forgotten-hold", open: inOwnLease, hold: true, forgets: true},
+		{name: "forgotten-hold", open: inNewLease, hold: true, forgets: true},
 		{name: "websocket", open: openWebSocket},
 		{name: "go", open: openGo},
 	} {
 		for _, k := range slices.Compact(slices.Clone(someKinds)) {
 			t := c.newThing(k, len(all))
 			c.things = []*thing{t}
-			unfit := (way.delay > 0 && k != mutex) || (way.forgets && !t.isLock() && k != term)
-			if unfit {
+			if (way.delay > 0 && k != mutex) || (way.hold && (k == item || k == onceRun)) {
 				continue
 			}
 

@@ -9,6 +9,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/barrier"
 	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
@@ -33,9 +34,10 @@ import (
 //     no longer depends on the member. If the client fails, its session expires.
 //
 //  4. Held by a connection, only with ?hold (api/hold.go). If the client disconnects, the member
-//     ends the grant. If the member fails or stops, the grant stays as in state 3, because the
-//     client may still be working. A renewal gives the node a new claim, so it outlasts a cleanup
-//     that is still on its way from another member.
+//     ends the grant. If the member fails, the grant stays as in state 3, because the client may
+//     still be working. If it stops, it leaves a request session behind that ends the grant after a
+//     ttl. A renewal gives the node a new claim, so it outlasts that, and any cleanup that is still
+//     on its way.
 //
 //  5. Ended: by a release (release.go), by the end of its session, or by an operator. A lease that
 //     was opened for the request ends with its last grant.
@@ -120,9 +122,10 @@ func unlessNone(err, denied error) error {
 	return err
 }
 
-// CheckGrant returns not_holder unless the session still has the node at path that was created at token. The caller has just had
-// a keep-alive confirmed, so this member's state is at least as new as the request.
-func (c *Conn) CheckGrant(ctx context.Context, path string, token op.Zxid) error {
+// RenewGrant returns not_holder unless the session still has the node at path that was created at
+// token. The caller has just had a keep-alive confirmed, so this member's state is at least as new as
+// the request.
+func (c *Conn) RenewGrant(ctx context.Context, path string, token op.Zxid) error {
 	v, err := c.view(ctx, op.ReadOptions{Level: op.Eventual})
 	if err != nil {
 		return err
@@ -136,6 +139,33 @@ func (c *Conn) CheckGrant(ctx context.Context, path string, token op.Zxid) error
 		return &op.Error{
 			Code: op.NotHolder, Outcome: op.Decided, Path: path,
 			Detail: "the session is alive, but this grant has ended: it was released, removed or replaced",
+		}
+	}
+
+	if v.Claim(path)&(untilHangUp|renewed) == 0 {
+		return nil
+	}
+	return c.takeOver(ctx, path)
+}
+
+// takeOver is Adopt with force, for all nodes of the grant at path. They get the same claim, so the
+// end of a connection still deletes them together.
+func (c *Conn) takeOver(ctx context.Context, path string) error {
+	paths := []string{path}
+	if op.Within(path, barrier.DoublesDir) {
+		if d, err := barrier.NewDouble(c, op.Base(op.Parent(op.Parent(path))), 1); err == nil {
+			paths = d.Paths()
+		}
+	}
+
+	claim := NewClaim(c.Guard) | renewed
+	for _, each := range paths {
+		_, err := c.do(ctx, &op.Adopt{Path: each}, claim)
+		switch {
+		case is(err, op.NoNode) && each == path:
+			return &op.Error{Code: op.NotHolder, Outcome: op.Decided, Path: path, Detail: "the session no longer holds it"}
+		case recipe.Unless(err, op.NoNode) != nil:
+			return err
 		}
 	}
 	return nil

@@ -54,7 +54,6 @@ func (r *Registry) Register(ctx context.Context, x Instance, replace bool) (Inst
 		y, err := r.overridden(ctx, x)
 		was, _ := decode(old.Data)
 		y.replaced = was.Replaced
-		y.initial = was.Initial && x.health() == cmp.Or(was.Own, health{was.Status, was.Reason})
 		return y.data(y.sinceIn(old)), err
 	})
 	if errors.Is(err, errNotMine) || errors.Is(err, &op.Error{Code: op.NoNode}) {
@@ -81,7 +80,6 @@ type joining func(ctx context.Context, id string, data []byte, replace bool) (gr
 // join creates the node of an instance. Until then, an operator can still change the override through the instance's
 // predecessor, so join reads the override again afterwards.
 func (r *Registry) join(ctx context.Context, x Instance, replace bool, enter joining) (Instance, error) {
-	x.initial = x.Status != Passing && x.Reason != ""
 	before, err := r.overridden(ctx, x)
 	if err == nil && replace {
 		before.replaced, err = r.predecessors(ctx, x)
@@ -148,7 +146,6 @@ func (r *Registry) setStatus(ctx context.Context, service, id string, s Status, 
 		var more []op.Op
 		if owner == r.conn.Session() {
 			x.Status, x.Reason = s, reason
-			x.initial = false
 			x, err = r.overridden(ctx, x)
 		} else {
 			x, more, err = r.override(ctx, x, health{s, reason})

@@ -58,10 +58,9 @@ type Instance struct {
 	Session    op.SessionID // that has registered the instance
 
 	created, revision op.Zxid // czxid and mzxid of its node
-	own               health  // what the instance has reported; zero without an override
+	own               health  // what the instance has reported; zero unless it has had an override since
 
 	replaced []op.SessionID // see predecessors
-	initial  bool           // its own status has a reason, but is from the registration and not from a check
 }
 
 // Created reports whether Register has created the instance, and not only changed it.
@@ -98,7 +97,6 @@ type record struct {
 	Own     health            `json:"own,omitzero"`
 
 	Replaced []op.SessionID `json:"replaced,omitempty"`
-	Initial  bool           `json:"initial,omitempty"`
 }
 
 // instance decodes a member of a service's group. If it isn't an instance, the error is bad_request.
@@ -113,7 +111,7 @@ func instance(service string, m group.Member) (Instance, error) {
 	return Instance{
 		Service: service, ID: m.ID, Address: r.Address, Port: r.Port, Tags: r.Tags, Meta: r.Meta, Status: r.Status,
 		Reason: r.Reason, Since: r.Since, Registered: m.Stat.Ctime, Session: m.Stat.EphemeralOwner,
-		created: m.Stat.Czxid, revision: m.Stat.Mzxid, own: r.Own, replaced: r.Replaced, initial: r.Initial,
+		created: m.Stat.Czxid, revision: m.Stat.Mzxid, own: r.Own, replaced: r.Replaced,
 	}, nil
 }
 
@@ -138,7 +136,7 @@ func (x *Instance) sinceIn(old group.Member) op.Time {
 }
 
 func (x *Instance) data(since op.Time) []byte {
-	b, err := json.Marshal(record{x.Address, x.Port, x.Tags, x.Meta, x.Status, x.Reason, since, x.own, x.replaced, x.initial})
+	b, err := json.Marshal(record{x.Address, x.Port, x.Tags, x.Meta, x.Status, x.Reason, since, x.own, x.replaced})
 	if err != nil {
 		panic(fmt.Sprintf("registry: couldn't encode an instance: %v", err)) // these types can always be encoded
 	}

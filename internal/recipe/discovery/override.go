@@ -14,7 +14,8 @@ import (
 // operator ends it, the instance with this id has no better status, whatever it reports and however often it registers.
 //
 // An operator's passing ends the override. If there is none, it replaces the instance's own status,
-// unless that is a failure which the instance has reported with a reason since its registration.
+// unless the instance has reported that with a reason since its registration, or had it when an
+// override ended.
 //
 // The override is a persistent node, because sessions and programs end during a repair. It is below /history, which the rule
 // of the service covers, and where it can't collide with an id. It is set in one transaction with the instance's node, so a
@@ -86,10 +87,14 @@ func (r *Registry) override(ctx context.Context, x Instance, set health) (Instan
 		data, err := json.Marshal(set)
 		return x.with(own, &set), []op.Op{&op.Create{Path: path, Data: data, Parents: true, Replace: true}}, err
 	case old != nil:
-		return x.with(own, nil), []op.Op{&op.Delete{Path: path, If: op.Always}}, nil
-	case own.Status != Passing && own.Reason != "" && !x.initial:
+		x = x.with(own, nil)
+		if own.Status != Passing {
+			x.own = own // so that a repetition of this request changes nothing
+		}
+		return x, []op.Op{&op.Delete{Path: path, If: op.Always}}, nil
+	case own.Status != Passing && (x.own.Status != "" || (own.Reason != "" && !x.Created())):
 		// A check that goes on failing isn't reported again, so the instance would look healthy for ever.
-		return x.with(own, nil), nil, nil
+		return x, nil, nil
 	}
 	return x.with(set, nil), nil, nil
 }

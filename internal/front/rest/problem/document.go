@@ -29,7 +29,7 @@ func addHolder(p *spec.Problem, i *lock.Info) {
 }
 
 // OwnHint is the hint for a session that requests what it already holds.
-const OwnHint = "This session already holds it; GET shows the token. Release it before you request it again."
+const OwnHint = "This session already holds it; GET shows the token. Release it before you request it again, or renew it to keep it."
 
 // New describes err. keyed says that the request has an idempotency key, so that a retry is safe even if the outcome is unknown.
 func New(err error, keyed bool) *spec.Problem {
