@@ -1,11 +1,13 @@
 package handler
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
@@ -126,6 +128,12 @@ func noInstance(err error, in *spec.InstanceName) error {
 	return errcode.Explain(err, op.NoNode, "the service %s has no instance %s", in.Service, in.Instance)
 }
 
+// RegistrationLease returns the metadata of the lease that a registration without hold opens. It
+// differs from that of LeaseFor, because no release ends this lease.
+func RegistrationLease(in *spec.InstanceName) []byte {
+	return []byte("coord: registers " + InstancePath(in))
+}
+
 // UpdateInstance answers spec.UpdateInstance.
 func UpdateInstance(ctx context.Context, x Request, in *spec.InstanceStatus) (*spec.Instance, error) {
 	if err := discovery.CheckName(in.Service); err != nil {
@@ -133,11 +141,16 @@ func UpdateInstance(ctx context.Context, x Request, in *spec.InstanceStatus) (*s
 	}
 
 	// The lease of a registration is never an operator's, also after its instance is gone.
-	of, err := x.OpenedFor()
+	s, err := x.OwnSession()
 	if err != nil {
 		return nil, err
 	}
-	mine := of == InstancePath(&in.InstanceName)
+	mine := bytes.Equal(s.Metadata, RegistrationLease(&in.InstanceName))
+
+	// Members of release 0.7 give that lease only a name, and record no replacement.
+	if x.StateVersion() < stateversion.MarkedLeases && s.Name == in.Service+"/"+in.Instance {
+		mine = true
+	}
 
 	i, err := discovery.New(x).SetStatus(ctx, in.Service, in.Instance, discovery.Status(in.Status), in.Reason, mine)
 	return NewInstance(i), noInstance(err, &in.InstanceName)
