@@ -123,8 +123,8 @@ func unlessNone(err, denied error) error {
 }
 
 // RenewGrant returns not_holder unless the session still has the node at path that was created at
-// token. The caller has just had a keep-alive confirmed, so this member's state is at least as new as
-// the request.
+// token. The caller has just had a keep-alive confirmed, so this member's state is at least as new
+// as the request.
 func (c *Conn) RenewGrant(ctx context.Context, path string, token op.Zxid) error {
 	v, err := c.view(ctx, op.ReadOptions{Level: op.Eventual})
 	if err != nil {
@@ -161,11 +161,11 @@ func (c *Conn) takeOver(ctx context.Context, path string) error {
 	claim := NewClaim(c.Guard) | renewed
 	for _, each := range paths {
 		_, err := c.do(ctx, &op.Adopt{Path: each}, claim)
-		switch {
-		case is(err, op.NoNode) && each == path:
-			return &op.Error{Code: op.NotHolder, Outcome: op.Decided, Path: path, Detail: "the session no longer holds it"}
-		case recipe.Unless(err, op.NoNode) != nil:
-			return err
+		if each != path { // a place is valid without its second node
+			err = recipe.Unless(err, op.NoNode)
+		}
+		if err != nil {
+			return notHeldIfGone(err, path)
 		}
 	}
 	return nil
