@@ -19,7 +19,8 @@ import (
 
 // The part of conn that waits in a session, and ends a session that was opened for one request.
 
-// watchSession keeps the session alive while the recipe waits, and ends the connection's context with the session.
+// watchSession keeps the session alive while the recipe waits, and ends the connection's context
+// with the session.
 func (x *conn) watchSession(ttl time.Duration) {
 	x.ttl.Store(int64(ttl))
 	x.due = time.Now().Add(ttl / 3)

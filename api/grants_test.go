@@ -302,7 +302,8 @@ func TestGrantNeedsNoTick(t *testing.T) {
 	})
 }
 
-// TestAmbiguousRequest: if a session has two grants, a release needs a token, and a renewal doesn't.
+// TestAmbiguousRequest: if a session has two grants, a release needs a token, and a renewal
+// doesn't.
 func TestAmbiguousRequest(t *testing.T) {
 	inOutage(t, "semaphore", func(o *outage) {
 		s := o.session()

@@ -243,8 +243,7 @@ func (f *fixture) term() string {
 	return e.Leader.Term
 }
 
-// TestDeniedHoldStays: a holder that is told to stop because it has lost its permissions has time
-// for that.
+// TestDeniedHoldStays: after "lost" with the reason denied, the lock stays while its holder stops.
 func TestDeniedHoldStays(t *testing.T) {
 	f := newClosed(t)
 	f.administer(&op.SetLevel{Level: stateversion.Newest}, &op.SetRule{Path: "/locks", ACL: only("shop")})

@@ -83,7 +83,8 @@ func TestHandover(t *testing.T) {
 	})
 }
 
-// TestWriteEndsTerm: a write to the directory of an election tells the leader, and lets the next one in.
+// TestWriteEndsTerm: a write to the directory of an election tells the leader, and lets the next
+// one in.
 func TestWriteEndsTerm(t *testing.T) {
 	inOutage(t, "set", func(o *outage) {
 		ws, _ := o.dial(o.good, `{"ttl":"1m"}`)

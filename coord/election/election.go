@@ -120,8 +120,8 @@ func (e *Election) Campaign(ctx context.Context) (*Term, error) {
 // client can't prove any more that it is the leader. lead should then return soon, and Run campaigns again. Run ignores
 // what lead returned in this case.
 //
-// Run also campaigns again after a step-down: a call of Term.Resign by lead or another goroutine. It
-// begins at most one such term a second.
+// Run also campaigns again after a step-down: a call of Term.Resign by lead or another goroutine.
+// It begins at most one such term a second.
 //
 // Run resigns and returns in these cases:
 //
@@ -276,8 +276,8 @@ func (t *Term) Context() context.Context { return t.hold.Context() }
 // goes on trying to resign, and the term ends with the session at the latest.
 //
 // Call Resign also after the context has ended, once the work has stopped: after a Transfer, the next leader waits for it.
-// Resign doesn't wait for the function of Run or Keep, so a call from another goroutine lets the next
-// leader begin while that function is still stopping.
+// Resign doesn't wait for the function of Run or Keep, so a call from another goroutine lets the
+// next leader begin while that function is still stopping.
 func (t *Term) Resign(ctx context.Context) error {
 	// The call is recorded before the context ends, so Run knows why its function has returned.
 	r := &resignation{byFunction: ctx.Value(leading{t}) != nil, done: make(chan struct{})}
@@ -371,8 +371,9 @@ func Names(ctx context.Context, via Via) iter.Seq2[string, error] {
 // does after its function has returned. A leader that hasn't resigned after its session's TTL, but at least 15 seconds, is
 // removed. With Run, the old leader becomes a candidate again, behind the others.
 //
-// The transfer is forced if one of the two runs a client of release 0.6 or earlier, or if the caller
-// may not create nodes in the election. The new term then begins while the old leader is still stopping.
+// The transfer is forced if one of the two runs a client of release 0.6 or earlier, or if the
+// caller may not create nodes in the election. The new term then begins while the old leader is
+// still stopping.
 func Transfer(ctx context.Context, via Via, name, to, by string) error {
 	_, err := lock.Transfer(ctx, via.Conn(), name, to, by)
 	return err

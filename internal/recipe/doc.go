@@ -16,9 +16,9 @@
 // simulator. The files with a recipe's name in coord, api/spec, front/handler and cli/recipecmd only translate.
 //
 // A recipe has no goroutines, timers or clock. It waits only in calls of a Conn, whose implementation therefore
-// controls the time and the end of waiting. The exceptions are two functions that only the Go client
-// and the commands call: queue.Consume runs jobs side by side, and Queue.Lost watches two nodes at
-// once. Both start goroutines, and wait for them before they return.
+// controls the time and the end of waiting. The exceptions are two functions that only the Go
+// client and the commands call: queue.Consume runs jobs side by side, and Queue.Lost watches two
+// nodes at once. Both start goroutines, and wait for them before they return.
 //
 // This group may import protocol, watch and op. Only recipetest imports fsm.
 package recipe

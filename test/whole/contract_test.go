@@ -168,7 +168,8 @@ var (
 	errRefused = errors.New("the thing is taken")
 	errUnknown = errors.New("the outcome is unknown")
 
-	// errInterrupted is why a holder stops whose connection has ended, although its grant may go on.
+	// errInterrupted is why a holder stops whose connection has ended, although its grant may go
+	// on.
 	errInterrupted = errors.New("its member has stopped")
 )
 

@@ -59,7 +59,8 @@ func main() {
 	}
 }
 
-// run serves until ctx ends, or until an error that waiting doesn't repair, such as a missing permission.
+// run serves until ctx ends, or until an error that waiting doesn't repair, such as a missing
+// permission.
 func run(ctx context.Context) error {
 	// Unlike Dial, New works in an outage.
 	client, err := coord.New(coord.WithEnvironment(), coord.WithLogger(slog.Default()))

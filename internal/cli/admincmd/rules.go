@@ -34,7 +34,8 @@ const listRulesCommand = "coord rules ls"
 // namedRights are the usual sets of permissions, with their letters in the order of the server's answers.
 var namedRights = map[string]spec.Perms{"read": "r", "write": "cdrw", "admin": "cdrwa"}
 
-// parseGrant reads WHO=PERMISSION. The subject of a certificate and the hash of a password contain "=" too.
+// parseGrant reads WHO=PERMISSION. The subject of a certificate and the hash of a password contain
+// "=" too.
 func parseGrant(arg string) (spec.ACLEntry, error) {
 	at := strings.LastIndexByte(arg, '=')
 	right := strings.ToLower(strings.TrimSpace(arg[at+1:]))

@@ -83,7 +83,8 @@ func printSessionLocks(a *command.Invocation, locks []scriptLock) {
 	a.Out.Line("export COORD_SESSION_LOCKS=%s", command.ShellQuote(list))
 }
 
-// endedWith explains the error of a session that has ended, and whose lock l may have ended with it.
+// endedWith explains the error of a session that has ended, and whose lock l may have ended with
+// it.
 func endedWith(err error, session string, l scriptLock) error {
 	e := err.(*command.Error)
 	e.Why = fmt.Sprintf("session_expired: session %s has ended, and ", session)

@@ -126,8 +126,8 @@ func (s *Selector) change(session op.SessionID, x *op.Set) (Action, bool) {
 	return Action{Op: x.Verb().String(), Path: x.Path}, s.Writes
 }
 
-// termEnd recognises a write to the directory of an election, which removes its leader as a deletion
-// of the leader's node does.
+// termEnd recognises a write to the directory of an election, which removes its leader as a
+// deletion of the leader's node does.
 func (s *Selector) termEnd(session op.SessionID, dir string) (Action, bool) {
 	if leader := s.Leader(dir); leader != 0 && leader != session {
 		return Action{"break_lock", dir, leader.String()}, true

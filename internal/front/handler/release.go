@@ -129,7 +129,8 @@ func resolveToken(ctx context.Context, x Acquirer, k *grantKind) (op.Zxid, error
 	lookUp := &op.Txn{Then: []op.Op{&op.Exists{Path: path}}}
 
 	// Programs send one key with all requests of a job, and none of them repeats another. Members
-	// of release 0.7 find only the plain key, so that comes first while they may get the repetition.
+	// of release 0.7 find only the plain key, so that comes first while they may get the
+	// repetition.
 	if x.StateVersion() >= stateversion.SeparateReleaseKeys {
 		x.SeparateKey()
 	}

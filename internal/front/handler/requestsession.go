@@ -204,8 +204,8 @@ func (c *Conn) Deliver() error {
 	return k.lost
 }
 
-// ExpireClaim has the claim withdrawn after a timeout, also if this member is gone by then. It opens
-// a request session that nobody keeps alive.
+// ExpireClaim has the claim withdrawn after a timeout, also if this member is gone by then. It
+// opens a request session that nobody keeps alive.
 func (c *Conn) ExpireClaim(timeout time.Duration) error {
 	if c.claim.id == 0 || c.StateVersion() < stateversion.RequestSessions {
 		return op.Errorf(op.Unsupported, "this needs state version %d: see coord upgrade", stateversion.RequestSessions)

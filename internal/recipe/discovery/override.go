@@ -93,7 +93,8 @@ func (r *Registry) override(ctx context.Context, x Instance, set health) (Instan
 		}
 		return x, []op.Op{&op.Delete{Path: path, If: op.Always}}, nil
 	case own.Status != Passing && (x.own.Status != "" || (own.Reason != "" && !x.Created())):
-		// A check that goes on failing isn't reported again, so the instance would look healthy for ever.
+		// A check that goes on failing isn't reported again, so the instance would look healthy for
+		// ever.
 		return x, nil, nil
 	}
 	return x.with(set, nil), nil, nil

@@ -36,8 +36,8 @@ import (
 // a late copy, or the repetition after a reconnect. So that doesn't count as a resignation.
 //
 // Candidates of releases up to 0.6 neither resign when asked nor delete a leader's node. If the
-// leader or the successor is one of them, the transfer is forced: it deletes that node at once. So is
-// the transfer of an operator who may not create the timer.
+// leader or the successor is one of them, the transfer is forced: it deletes that node at once. So
+// is the transfer of an operator who may not create the timer.
 
 // minGrace is the shortest grace period.
 const minGrace = op.DefaultSessionTimeout

@@ -8,7 +8,8 @@ import (
 )
 
 // timedSettings runs move.sh without servers, in virtual time. The decisions come from the files
-// round.N. A step has its duration in seconds after the colon. Time passes only while all jobs wait.
+// round.N. A step has its duration in seconds after the colon. Time passes only while all jobs
+// wait.
 const timedSettings = `SERVERS=(a b c) START_TIME=20s
 unset SECONDS
 SECONDS=0
