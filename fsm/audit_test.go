@@ -73,6 +73,7 @@ func dump(s *state) string {
 	fmt.Fprintf(&b, "births %v\n", slices.Collect(s.keysByAge.Ascend(keyAge{})))
 	fmt.Fprintf(&b, "due %v\n", slices.Collect(s.due.Ascend(due{})))
 	fmt.Fprintf(&b, "calendar %v\n", slices.Collect(s.calendarDue.Ascend(due{})))
+	fmt.Fprintf(&b, "leftovers %v\n", slices.Collect(s.leftovers.Ascend(due{})))
 	fmt.Fprintf(&b, "available %v\n", slices.Collect(s.queues.available.Ascend("")))
 	fmt.Fprintf(&b, "unused %v\n", slices.Collect(s.neverUsed.Ascend(due{})))
 	return b.String()
@@ -250,7 +251,7 @@ func auditDue(t *testing.T, s *state, p treeNode) {
 	n := p.node
 	reapable := (n.kind == op.Container || n.kind == op.TTL) && n.children() == 0 && !s.keptForQuota(p.path) && !s.awaitsChild(n)
 	listed := 0
-	for _, set := range [...]bool{s.due.Has(dueFor(p)), s.calendarDue.Has(dueFor(p)), s.neverUsed.Has(dueFor(p))} {
+	for _, set := range [...]bool{s.due.Has(dueFor(p)), s.calendarDue.Has(dueFor(p)), s.neverUsed.Has(dueFor(p)), s.leftovers.Has(dueFor(p))} {
 		if set {
 			listed++
 		}

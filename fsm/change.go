@@ -19,7 +19,7 @@ func (m *machine) set(c *caller, x *op.Set) op.Result {
 		err = m.checkCond(x.Path, n, x.If, c.auth)
 	}
 	if err == nil {
-		n, err = m.overwrite(x.Path, n, x.Data)
+		n, err = m.overwrite(x.Path, m.makePersistent(x.Path, n), x.Data)
 	}
 	if err != nil {
 		return failed(err, x.Path)
@@ -97,7 +97,7 @@ func (m *machine) setACL(c *caller, x *op.SetACL) op.Result {
 	if err != nil {
 		return failed(err, x.Path)
 	}
-	n = m.putACL(c, x, n)
+	n = m.putACL(c, x, m.makePersistent(x.Path, n))
 	return op.Result{Stat: n.stat()}
 }
 

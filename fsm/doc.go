@@ -14,7 +14,8 @@
 //     Time comes with the batch, and nothing depends on the order of a Go map.
 //   - The digest and the checkpoint contain everything that results depend on. Tests find a part of the state that is
 //     missing there.
-//   - A request that is answered with an error has had no effect on any node or session.
+//   - A request that is answered with an error has had no effect on any node or session, except that
+//     the creation of an existing implicit directory makes it persistent.
 //   - The limits bound the nodes that one request changes and the size of its events, so that no request takes longer
 //     than a tick.
 //
@@ -52,6 +53,7 @@
 //	claim        how a member cleans up after a client that may have moved; requestsession does that for a member that has failed
 //	queue        the index of available items
 //	reap         the deletion of containers and TTL nodes; calendar has their clock
+//	leftovers    what recipes leave behind; implicit has their directories, and surplus bounds their size
 //	replaced     the old values, for the journal
 //	members      the members of the cluster, and the plan to change them
 //	zookeeper    where ZooKeeper's clients get other decisions

@@ -30,10 +30,11 @@ type nodeExtra struct {
 	dir      *dir       // nil if the node never had a child
 	owner    op.SessionID
 	ttl      uint64 // milliseconds; also of an ephemeral node that can outlive its session
-	touched  uint64 // when a container was created, a delayed one lost a child, or the data of a TTL node was last changed (see clockOf); the claim of an ephemeral node
+	touched  uint64 // when a container was created, a delayed or implicit one lost a child, or the data of a TTL node was last changed (see clockOf); the claim of an ephemeral node
 	aversion int32
 	ownACL   bool // the node is that of a recipe, but a ZooKeeper client has set its ACL, which therefore covers nothing else
 	delayed  bool // a ZooKeeper client has created the container; see containerDelay
+	implicit bool // a recipe has created the container on its way; see implicit.go
 	dataHash sum  // of data above inlineHash
 }
 

@@ -31,6 +31,8 @@ func (n *node) dueAge() (age uint64, neverUsed, ok bool) {
 		return 0, false, false
 	case n.kind == op.TTL:
 		return n.rare.touched + n.rare.ttl + 1, false, true
+	case n.rare.implicit:
+		return n.rare.touched + leftoverTTL + 1, false, true
 	case n.creates() > 0 && n.rare.delayed:
 		return n.rare.touched + containerDelay, false, true
 	case n.creates() > 0:
@@ -42,31 +44,38 @@ func (n *node) dueAge() (age uint64, neverUsed, ok bool) {
 // schedule adds a node to the index of nodes to reap, if it can be reaped at some time in its present state. unschedule
 // removes it.
 func (m *machine) schedule(path string, n *node) {
-	switch age, neverUsed, ok := n.dueAge(); {
-	case !ok || m.keptForQuota(path) || m.awaitsChild(n):
-	case neverUsed:
-		m.neverUsed, _ = m.neverUsed.Insert(&m.epoch, due{age, path})
-	case onCalendar(n.kind, path):
-		m.calendarDue, _ = m.calendarDue.Insert(&m.epoch, due{age, path})
-	default:
-		m.due, _ = m.due.Insert(&m.epoch, due{age, path})
+	if age, neverUsed, ok := n.dueAge(); ok && !m.keptForQuota(path) && !m.awaitsChild(n) {
+		index := m.reapIndex(n, neverUsed)
+		*index, _ = index.Insert(&m.epoch, due{age, path})
 	}
 }
 
 func (m *machine) unschedule(path string, n *node) {
-	switch age, neverUsed, ok := n.dueAge(); {
-	case !ok:
-	case neverUsed:
-		m.neverUsed, _ = m.neverUsed.Delete(&m.epoch, due{age, path})
-	case onCalendar(n.kind, path):
-		m.calendarDue, _ = m.calendarDue.Delete(&m.epoch, due{age, path})
-	default:
-		m.due, _ = m.due.Delete(&m.epoch, due{age, path})
+	if age, neverUsed, ok := n.dueAge(); ok {
+		index := m.reapIndex(n, neverUsed)
+		*index, _ = index.Delete(&m.epoch, due{age, path})
 	}
+}
+
+// reapIndex returns the part of the index that n belongs to.
+func (m *machine) reapIndex(n *node, neverUsed bool) *tree.Set[due] {
+	switch {
+	case neverUsed:
+		return &m.neverUsed
+	case n.isLeftover():
+		return &m.leftovers
+	case onCalendar(n.kind, n.Key()):
+		return &m.calendarDue
+	}
+	return &m.due
 }
 
 // canReap reports whether a node can be reaped now.
 func (s *state) canReap(n *node) bool {
+	if s.reapsByUse(n) {
+		return !s.inUse(n)
+	}
+
 	age, neverUsed, ok := n.dueAge()
 	if neverUsed {
 		age += s.neverUsedTTL()
@@ -94,6 +103,7 @@ func (s *state) DueAt(next *op.Batch, max int) (paths []string) {
 	collect(&s.due, 0, age)
 	collect(&s.calendarDue, 0, calendar.at(age))
 	collect(&s.neverUsed, s.neverUsedTTL(), age)
+	collect(&s.leftovers, 0, calendar.at(age))
 	return paths
 }
 
@@ -102,6 +112,10 @@ func (m *machine) reap(x *op.Reap) op.Result {
 	var res op.Result
 	for _, path := range x.Paths {
 		n, ok := m.nodes.Get(path)
+		if ok && m.reapsByUse(n) && m.inUse(n) {
+			m.restartLeftover(path, n)
+			continue
+		}
 		// The leader chose the paths from an earlier state. A write in between may have given the node a child or new data.
 		if !ok || !m.canReap(n) || m.keptForQuota(path) {
 			continue

@@ -115,8 +115,11 @@ func (m *machine) unlinkChild(path string, n *node) {
 	p, d := m.mutableDir(dir)
 	m.removeFromDigest(dir, p)
 	d.pzxid = m.zxid
-	if p.rare.delayed {
-		p.rare.touched = m.age // rare is as new as d
+	switch { // rare is as new as d
+	case p.rare.delayed:
+		p.rare.touched = m.age
+	case p.rare.implicit && n.endsUse(path):
+		p.rare.touched = m.calendar.at(m.age)
 	}
 	d.names, _ = d.names.Delete(&m.epoch, op.Base(path))
 	d.sequence = d.sequence.without(&m.epoch, path, n)

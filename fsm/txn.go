@@ -12,7 +12,7 @@ var conditions = []op.Verb{op.VerbCheck, op.VerbHolder, op.VerbTerm}
 
 // txn executes all operations of a branch or none, at the zxid that the request has taken.
 func (m *machine) txn(c *caller, x *op.Txn, allowed allowance) op.Result {
-	m.stat = nil
+	m.stat, c.inTxn = nil, true
 	if err := m.checkTxn(x); err != nil {
 		return op.Result{Err: err}
 	}

@@ -341,7 +341,9 @@ type Expiry struct {
 // majority has confirmed that it leads.
 type Expire struct{ Sessions []Expiry }
 
-// Reap deletes those of the container and TTL nodes that are still due. Only a leader proposes it.
+// Reap deletes those of the container and TTL nodes that are still due. From state version 8 on,
+// the record of a past holder and the empty parent of a recipe needn't be due. Only a leader
+// proposes it.
 type Reap struct{ Paths []string }
 
 // SetLevel raises the state version. Only a leader proposes it, once every member supports that version.

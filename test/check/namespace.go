@@ -46,6 +46,7 @@ type node struct {
 	numbered            bool
 	quota               op.Quota
 	ofZooKeeper         bool // a container that a ZooKeeper client has created
+	implicit            bool // a container that a recipe has created on its way
 	number              uint64
 }
 
@@ -149,7 +150,7 @@ func (n *Namespace) write(r *op.Request, o op.Op) op.Result {
 		}
 		return res
 	case *op.Set:
-		res := n.set(x)
+		res := n.set(x, true)
 		if res.Err == nil && r.Claim != 0 {
 			n.claim(r, x.Path, r.Claim)
 		}
@@ -249,7 +250,8 @@ func (n *Namespace) create(session op.SessionID, x *op.Create) op.Result {
 		return no(op.BadPath)
 	}
 	if _, ok := n.nodes[x.Path]; ok && x.Replace {
-		res := n.set(&op.Set{Path: x.Path, Data: x.Data, If: op.Always})
+		keeps := !n.byRecipe(session, x) || !x.Parents || len(x.Data) > 0
+		res := n.set(&op.Set{Path: x.Path, Data: x.Data, If: op.Always}, keeps)
 		res.Path = x.Path
 		return res
 	}
@@ -286,6 +288,9 @@ func (n *Namespace) createUnder(session op.SessionID, x *op.Create, dir string) 
 	case n.badPath(path):
 		return no(op.BadPath)
 	case !n.missing(path):
+		if x.Kind == op.Persistent {
+			n.makePersistent(path)
+		}
 		return no(op.NodeExists)
 	case parent.kind == op.Ephemeral:
 		return no(op.ChildrenOfEphemeral)
@@ -299,6 +304,12 @@ func (n *Namespace) createUnder(session op.SessionID, x *op.Create, dir string) 
 	added.ofZooKeeper = x.Kind == op.Container && session != 0 && n.sessions[session].zooKeeper
 	if x.Kind == op.Ephemeral {
 		added.owner = session
+	}
+	if n.createsImplicit(session, x) {
+		added.kind, added.implicit = op.Container, true
+	}
+	if !n.byRecipe(session, x) {
+		n.makePersistent(dir)
 	}
 	n.add(path, added)
 	return op.Result{Path: path, Stat: n.stat(path)}
@@ -315,8 +326,15 @@ func (n *Namespace) createWithParents(session op.SessionID, x *op.Create, dir st
 		return no(op.ChildrenOfEphemeral)
 	}
 	slices.Reverse(missing)
+	if !n.byRecipe(session, x) {
+		n.makePersistent(dir)
+	}
 	for _, path := range missing {
-		n.add(path, n.born(nil, op.Persistent))
+		added := n.born(nil, op.Persistent)
+		if n.byRecipe(session, x) && !recipesDir.MatchString(path) {
+			added.kind, added.implicit = op.Container, true
+		}
+		n.add(path, added)
 	}
 	return n.createUnder(session, x, missing[len(missing)-1])
 }
@@ -344,7 +362,8 @@ func (n *Namespace) event(t op.EventType, path string, at node) {
 	n.events = append(n.events, op.Event{Zxid: n.zxid, Type: t, Kind: at.kind, Path: path, Version: at.version})
 }
 
-func (n *Namespace) set(x *op.Set) op.Result {
+// set writes a node. With keeps, an implicit one becomes persistent.
+func (n *Namespace) set(x *op.Set, keeps bool) op.Result {
 	if n.badPath(x.Path) {
 		return no(op.BadPath)
 	}
@@ -354,6 +373,10 @@ func (n *Namespace) set(x *op.Set) op.Result {
 	}
 	if code := at.meets(x.If); code != op.OK {
 		return no(code)
+	}
+	if keeps {
+		n.makePersistent(x.Path)
+		at = n.nodes[x.Path]
 	}
 	at.data = slices.Clone(x.Data)
 	if at.kind == op.TTL {

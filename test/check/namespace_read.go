@@ -239,7 +239,7 @@ func (n *Namespace) takeTerm(session op.SessionID, x *op.Lead) op.Result {
 		return no(op.NotHolder)
 	}
 	delete(n.terms, x.Dir) // so that set deposes nobody
-	res := n.set(&op.Set{Path: x.Dir, Data: x.Data, If: op.Always})
+	res := n.set(&op.Set{Path: x.Dir, Data: x.Data, If: op.Always}, false)
 	n.terms[x.Dir] = term{n.zxid, at.czxid, x.Node}
 	return res
 }

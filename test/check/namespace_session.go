@@ -319,7 +319,7 @@ func (n *Namespace) release(id op.SessionID, history string) {
 		path := op.Join(history, name)
 		last := `,"session":"` + id.String() + `"`
 		if front, open := strings.CutSuffix(string(n.nodes[path].data), last+"}"); open && n.nodes[path].kind == op.TTL {
-			n.set(&op.Set{Path: path, Data: []byte(front + last + `,"ended":"released"}`), If: op.Always})
+			n.set(&op.Set{Path: path, Data: []byte(front + last + `,"ended":"released"}`), If: op.Always}, false)
 		}
 	}
 }
@@ -377,6 +377,8 @@ func (n *Namespace) due(path string) bool {
 	switch {
 	case !ok || len(at.children) > 0 || (at.quota != op.Quota{} && n.stateVersion >= 3):
 		return false
+	case n.isLeftover(path):
+		return !n.inUse(path)
 	case at.kind == op.TTL:
 		return idle > uint64(at.ttl.Milliseconds())
 	case at.ofZooKeeper && at.creates > 0:

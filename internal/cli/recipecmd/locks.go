@@ -310,7 +310,8 @@ COORD_SESSION_LOCKS lists its locks. A further lock has the ttl of that session,
 
 Once that session has ended, the next lock gets a new one if the histories of its locks show that all were released.
 Otherwise the command fails, so that the script doesn't go on without a lock. A history has only the last 64 holders,
-for a week. To get a new session without this check, unset COORD_SESSION after the last release.
+for a week, or less if the cluster has very many lock names. To get a new session without this check,
+unset COORD_SESSION after the last release.
 
 Exit code 3: the session has ended. Exit code 4: the lock is held.`,
 		Example: `  granted=$(coord locks acquire nightly --ttl 10m -o raw) || exit

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/internal/recipe"
@@ -20,12 +19,12 @@ import (
 //
 // The client that ends a grant adds the reason to the record, and so does the state machine when the holder closes its session. If a
 // record has no reason and its participant's node doesn't exist, the session has expired. No process has to be alive to record that.
+//
+// The record of a participant doesn't expire. Any other may be deleted before its time; see
+// fsm/leftovers.go.
 
-const (
-	recordPrefix = "t-"
-	keepRecords  = 64                 // number of records for one lock or election
-	keepFor      = 7 * 24 * time.Hour // since the start or end of the grant
-)
+// keepRecords is the number of records for one lock or election.
+const keepRecords = 64
 
 // historyRecord is the data of a record. locknode.Released depends on the order of its fields.
 type historyRecord struct {
@@ -45,7 +44,8 @@ const (
 
 func (l *waitQueue) recordOp(data []byte) *op.Create {
 	return &op.Create{
-		Path: op.Join(historyOf(l.dir), recordPrefix), Data: data, Kind: op.TTL, TTL: keepFor, Sequence: true, Parents: true,
+		Path: op.Join(historyOf(l.dir), locknode.RecordPrefix), Data: data,
+		Kind: op.TTL, TTL: locknode.RecordTTL, Sequence: true, Parents: true,
 	}
 }
 
@@ -56,7 +56,7 @@ func ending(node *op.Delete, record string, t historyRecord) []op.Op {
 		return []op.Op{node, l.recordOp(encode(t))}
 	}
 	return []op.Op{node, &op.Create{
-		Path: record, Data: encode(t), Kind: op.TTL, TTL: keepFor, Replace: true, Parents: true,
+		Path: record, Data: encode(t), Kind: op.TTL, TTL: locknode.RecordTTL, Replace: true, Parents: true,
 	}}
 }
 

@@ -102,7 +102,8 @@ func (l *waitQueue) enterTxn(prefix string, record []byte, before []op.Op) *op.T
 	}
 }
 
-// createDirs returns the operations that create the directories.
+// createDirs returns the operations that create the directories. The state machine recognises their
+// form and order; see fsm/implicit.go.
 func (l *waitQueue) createDirs() []op.Op {
 	kind := op.Container
 	if l.stays {

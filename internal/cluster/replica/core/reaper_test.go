@@ -1,0 +1,33 @@
+package core
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/coord-kv/coord/op"
+)
+
+// TestReaperKeepsUp: in each tick, more nodes become due than one request deletes.
+func TestReaperKeepsUp(t *testing.T) {
+	const perTick = 3 * reapBatch
+	c := newCluster(t, 1)
+
+	var left []int64
+	for tick := range 8 {
+		txn := new(op.Txn)
+		for n := range perTick {
+			txn.Then = append(txn.Then, &op.Create{Path: fmt.Sprint("/", tick, "-", n), Kind: op.TTL, TTL: time.Millisecond})
+		}
+		if res := c.do(1, txn); res.Err != nil {
+			t.Fatal(res.Err)
+		}
+		c.pass(10 * time.Millisecond)
+		c.tick()
+		left = append(left, c.cores[1].machine.Counts().Nodes[op.TTL])
+	}
+
+	if left[len(left)-1] > 2*perTick {
+		t.Errorf("the expired nodes pile up; their numbers after each tick are %v", left)
+	}
+}
