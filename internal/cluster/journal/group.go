@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/protocol/history"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -15,13 +16,18 @@ const groups = 64
 // parent. A record goes to the deepest lane that its path is in at that time, and stays there. So the records of a node can be in the
 // lanes of all its ancestors.
 //
-// A lane ends only when the journal is emptied. Its subtree may have become a quiet one, whose history must stay.
+// The first lanes that aren't idle have a share of the space each. The others are guests, of which
+// only the most recently used ones take records. These roles follow from the order and the times of
+// the lanes, so the index doesn't store them.
 type group []*lane
 
-// The limits of the lanes in a group. A scan can need a segment of each in memory.
+// The limits of the lanes in a group. A scan can need a segment in memory for each lane that took
+// records at the same time.
 const (
-	maxLanes  = 24
-	deepLanes = 16 // then only the first two levels of the tree get more
+	ownLanes   = 24 // with a share of their own
+	deepLanes  = 16 // then only the first two levels of the tree get a share
+	openGuests = 8  // that take records
+	maxLanes   = 128
 )
 
 // hashName returns the name at the start of a relative path, and its hash by FNV-1a.
@@ -53,7 +59,7 @@ func (j *Journal) lanes() iter.Seq[*lane] { return slices.Values(slices.Concat(j
 // laneOf returns the lane for a new record.
 func (g group) laneOf(path string) *lane {
 	i := len(g) - 1
-	for !op.Within(path, g[i].dir) {
+	for g[i].closed || !op.Within(path, g[i].dir) {
 		i--
 	}
 	return g[i]
@@ -71,38 +77,107 @@ type traffic struct {
 	children [128]int32
 }
 
-// count notes a record that has gone to l. A child of l.dir gets its own lane when it has written a segment of the lane's latest 16.
-func (g *group) count(l *lane, path string, bytes, segmentBytes int) {
+// count notes a record that has gone to l. It returns the child of l.dir that has now written a
+// segment of the lane's latest 16, or "".
+func (l *lane) count(path string, bytes, segmentBytes int) (busy string) {
 	t, weight := &l.traffic, int32(min(bytes, segmentBytes/16)) // a few large values don't make a subtree busy
 	if int(t.total) >= 16*segmentBytes {
 		*t = traffic{}
 	}
 	t.total += weight
 	if len(path) == len(l.dir) {
-		return
+		return ""
 	}
 	start := len(strings.TrimSuffix(l.dir, "/")) + 1
 	name, hash := hashName(path[start:])
 	n := &t.children[hash>>8%uint32(len(t.children))] // the low bits have chosen the group
 	*n += weight
 	if int(*n) < segmentBytes {
-		return
+		return ""
 	}
 	*n = 0
-	if dir := path[:start+len(name)]; len(*g) < deepLanes || (len(*g) < maxLanes && op.Depth(dir) <= 2) {
-		*g = append(*g, &lane{dir: strings.Clone(dir)})
+	return path[:start+len(name)]
+}
+
+// touch notes a change in the subtree of l.
+func (l *lane) touch(m history.Moment) {
+	for ; l != nil; l = l.parent {
+		l.used = l.used.Max(m)
 	}
 }
 
-func (g group) size() (bytes int64) {
-	for _, l := range g {
-		bytes += l.size
+// split gives a lane to dir, a busy child of the lane that has taken the latest record, unless the
+// group is at a limit.
+func (g *group) split(j *Journal, parent *lane, dir string) {
+	guests := 0
+	for _, l := range *g {
+		if l.host != nil && l.used.Zxid == parent.used.Zxid {
+			guests++
+		}
 	}
-	return bytes
+	if guests >= openGuests { // a scan reads the lanes of one zxid at the same time
+		return
+	}
+
+	i := slices.IndexFunc(*g, func(l *lane) bool { return l.dir == dir })
+	if i < 0 {
+		if len(*g) >= maxLanes && !g.endOldest(j) {
+			return
+		}
+		i = len(*g)
+		*g = append(*g, &lane{dir: strings.Clone(dir), parent: parent})
+	}
+
+	(*g)[i].touch(parent.used)
+	g.assignRoles(j)
 }
 
-// largest returns the largest lane of the largest group. So more lanes don't get an application more space.
-func (j *Journal) largest() *lane {
-	g := slices.MaxFunc(j.groups[:], func(a, b group) int { return cmp.Compare(a.size(), b.size()) })
-	return slices.MaxFunc(g, func(a, b *lane) int { return cmp.Compare(a.size, b.size) })
+// assignRoles decides which lanes are guests, and which of these are closed.
+func (g group) assignRoles(j *Journal) {
+	var guests []*lane
+	own := 1 // the root
+	for _, l := range g[1:] {
+		l.host, l.closed = nil, false
+		fits := own < deepLanes || (own < ownLanes && op.Depth(l.dir) <= 2)
+		if fits && !l.idle(j.now) {
+			own++
+		} else {
+			l.host = cmp.Or(l.parent.host, l.parent)
+			guests = append(guests, l)
+		}
+	}
+
+	slices.SortStableFunc(guests, func(a, b *lane) int { return cmp.Compare(b.used.Zxid, a.used.Zxid) })
+	for _, l := range guests[min(openGuests, len(guests)):] {
+		l.closed = true
+		l.flush(j)
+		if s := l.newest(); s != nil {
+			s.closed = true
+			j.setTail(s, nil)
+		}
+	}
+}
+
+// endOldest removes the least recently used lane that is idle, or closed and empty, and reports
+// whether there was one. The parent inherits its horizon, which then also applies to the lane's
+// quiet siblings. That is why even an empty lane stays until its place is needed.
+func (g *group) endOldest(j *Journal) bool {
+	unused := slices.DeleteFunc(slices.Clone(*g), func(l *lane) bool {
+		over := l.idle(j.now) || (l.closed && len(l.segments) == 0)
+		return !over || slices.ContainsFunc(*g, func(child *lane) bool { return child.parent == l })
+	})
+	if len(unused) == 0 {
+		return false
+	}
+
+	l := slices.MinFunc(unused, func(a, b *lane) int { return cmp.Compare(a.used.Zxid, b.used.Zxid) })
+	l.lose(j, len(l.segments), history.Horizon{Why: "the journal has given up an idle directory for a busy one"})
+	h := l.horizon
+	if 0 < h.Zxid && h.Zxid < j.latest.zxid {
+		h.Zxid++ // the parent may have records of the lost zxid; see cursor.hides
+	}
+	l.parent.horizon = l.parent.horizon.Max(h)
+
+	*g = slices.DeleteFunc(*g, func(x *lane) bool { return x == l })
+	return true
 }

@@ -40,6 +40,13 @@ func Open(opt Options, s fsm.State, now op.Time) *Journal {
 		begin := history.Moment{Zxid: s.Zxid(), Time: max(now, s.Latest())}
 		j.empty(history.Horizon{Moment: begin, Why: "this member has no journal from before"})
 	}
+
+	j.now = min(now, s.Latest())
+	j.queue.now = j.now
+	for _, g := range j.groups {
+		g.assignRoles(j)
+	}
+
 	delete(sizes, j.index)
 	j.removeAll(sizes)
 	j.horizon.Store(new(j.horizonOf(op.Root, true)))
@@ -89,10 +96,23 @@ func (j *Journal) load(size int64, files map[string]int64) bool {
 	r := wire.NewReader(content[4:])
 	for i := range j.groups {
 		for range r.Count(5) {
-			j.groups[i] = append(j.groups[i], j.loadLane(r, files))
+			j.groups[i].add(j.loadLane(r, files))
 		}
 	}
 	return true
+}
+
+// add appends a lane of the index.
+func (g *group) add(l *lane) {
+	if len(*g) > 0 {
+		l.parent = g.laneOf(l.dir)
+	}
+	*g = append(*g, l)
+
+	l.touch(l.horizon.Moment)
+	for _, s := range l.segments {
+		l.touch(s.last)
+	}
 }
 
 func (j *Journal) loadLane(r *wire.Reader, files map[string]int64) *lane {

@@ -17,7 +17,10 @@
 //   - Top-level directories in one group count as one.
 //   - A subtree gets its own lane once it has written 1 MiB of its parent's latest 16 MiB. A journal below 256 MiB has smaller thresholds.
 //   - The others stay in their parent's lane. So a hundred equally busy nodes directly in /app push out /app/config.
-//   - At most 23 subtrees of a group get a lane. After the first 15, only top-level directories and their children do.
+//   - At most 23 subtrees of a group get a share of the space. After the first 15, only top-level
+//     directories and their children do. Further subtrees get guest lanes, which share one.
+//   - After a week without a change, a lane is idle: it passes its share on, and shrinks with age.
+//   - A group has at most 128 lanes. Then a new one replaces one that is idle or empty.
 //
 // A damaged file costs a lane's history up to that file. If 32 MiB of changes wait for the disk, the busiest group loses its history.
 // The journal gives up its space before space-mark refuses a write.
@@ -30,7 +33,8 @@
 //
 // # Scans
 //
-// Two scans run at a time, and one of each client. A scan needs up to 1 MiB of memory for each lane of a group.
+// Two scans run at a time, and one of each client. A scan needs up to 1 MiB of memory for each
+// of the 32 lanes of a group that can take records at a time.
 package journal
 
 import (
@@ -76,7 +80,8 @@ type Journal struct {
 	garbage []string // files that couldn't be removed yet
 	fault   error    // the first one since the last call of Work
 	spare   []entry
-	latest  order // of the last change
+	latest  order   // of the last change
+	now     op.Time // by the clocks of a majority, so that a leader's wrong clock makes no lane idle
 
 	tails     int // memory of all tails
 	tailBytes int // the size at which a tail is written

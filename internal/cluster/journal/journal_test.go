@@ -29,6 +29,7 @@ type rig struct {
 	opt   Options
 	free  int64
 	pause op.Time // by which the clock is ahead of the zxid
+	skew  op.Time // by which the leader's clock is ahead of the others
 	fault func(vfs.Op) error
 
 	checkpoint bytes.Buffer
@@ -49,7 +50,7 @@ func (r *rig) wall() op.Time { return 1000 + r.pause + op.Time(r.m.Zxid()) }
 
 // do applies a batch.
 func (r *rig) do(ops ...op.Op) {
-	b := &op.Batch{Wall: r.wall()}
+	b := &op.Batch{Wall: r.wall() + r.skew, Latest: r.wall()}
 	for _, o := range ops {
 		b.Requests = append(b.Requests, &op.Request{Op: o, Auth: []op.Identity{{Scheme: "ip", ID: "10.0.0.5"}, {Scheme: "digest", ID: "ann:HASH"}}})
 	}
@@ -268,8 +269,9 @@ func TestManyBusySubtrees(t *testing.T) {
 			t.Fatalf("the tails have %d bytes, and %d are counted", tails, r.tails)
 		}
 	}
-	if n := len(r.groups[groupOf("/app")]); n != maxLanes {
-		t.Errorf("/app has %d lanes", n)
+	open := slices.DeleteFunc(slices.Clone(r.groups[groupOf("/app")]), func(l *lane) bool { return l.closed })
+	if len(open) != ownLanes+openGuests {
+		t.Errorf("/app has %d lanes that take records, want %d", len(open), ownLanes+openGuests)
 	}
 	r.free = 8 << 20
 	for i := range 150 {

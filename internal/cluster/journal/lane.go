@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -23,6 +24,11 @@ type lane struct {
 	size     int64
 	horizon  history.Horizon
 	traffic  traffic
+
+	parent *lane          // nil for the root
+	used   history.Moment // of the latest record in this lane or one below it
+	host   *lane          // of a guest, the nearest lane above it with a share; otherwise nil
+	closed bool           // it takes no records
 }
 
 // segment is a file of records. A record never moves, and only an erasure changes it.
@@ -76,7 +82,12 @@ func (j *Journal) store(e *entry) {
 	s.frame(raw, s.written+at)
 	s.last, s.closed = s.last.Max(e.moment()), s.size() >= j.segmentBytes()
 	j.grow(l, len(raw))
-	g.count(l, e.Path, len(raw), j.segmentBytes())
+
+	l.touch(history.Moment{Zxid: e.Zxid, Time: cmp.Or(j.now, e.time)})
+	if busy := l.count(e.Path, len(raw), j.segmentBytes()); busy != "" {
+		g.split(j, l, busy)
+	}
+
 	j.trim()
 	if s.closed || len(s.tail) >= j.tailBytes {
 		l.flush(j)
@@ -174,7 +185,7 @@ func (j *Journal) trim() {
 		if j.room < limit {
 			why = "the disk of this member was nearly full"
 		}
-		j.largest().lose(j, 1, history.Horizon{Why: why})
+		j.victim().lose(j, 1, history.Horizon{Why: why})
 	}
 }
 

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 
@@ -16,9 +17,10 @@ type queue struct {
 	entries   []entry
 	bytes     int64 // of memory that the entries keep in use
 	limit     int64
-	recording bool  // the state was journaled after the last batch
-	state     int64 // its size then
-	peak      int64 // its largest size before a batch in the queue
+	recording bool    // the state was journaled after the last batch
+	state     int64   // its size then
+	peak      int64   // its largest size before a batch in the queue
+	now       op.Time // see Journal.now
 	wake      chan struct{}
 }
 
@@ -49,6 +51,7 @@ func (j *Journal) Add(batch *op.Batch, changes []fsm.Replaced, s fsm.State) {
 		j.begin(s, batch.Wall, "the cluster kept no history before")
 		return
 	}
+	q.now = cmp.Or(batch.Latest, q.now)
 	urgent := false
 	for i := range changes {
 		c := &changes[i]
@@ -134,6 +137,7 @@ func (j *Journal) drain() {
 	q.entries = j.spare
 	q.bytes = 0
 	q.peak = 0
+	j.now = q.now
 	q.Unlock()
 	j.room = j.opt.Room()
 	j.trim()

@@ -41,6 +41,10 @@ type scan struct {
 	j *Journal
 	q history.Query
 	f func(*history.Record, history.Ref) bool
+
+	// The memory of a cursor that has finished a segment, for the next one that reads.
+	buf   []byte
+	found []match
 }
 
 // cursor goes through a lane, from the newest record.
@@ -51,6 +55,14 @@ type cursor struct {
 	bounds   []op.Zxid  // the last zxid of each, which can only be read with the lock
 	buf      []byte     // the segment that it has read last
 	found    []match    // what is left of that
+	ended    bool
+}
+
+// hides reports whether the lane may have lost a later change of a record's node, or the deletion
+// of an ancestor whose ACL hides it.
+func (c *cursor) hides(x *history.Record) bool {
+	lost := x.Zxid < c.horizon.Zxid || (c.ended && x.Zxid == c.horizon.Zxid)
+	return lost && op.Within(x.Path, c.lane.dir)
 }
 
 type match struct {
@@ -94,17 +106,23 @@ func (s *scan) group(ctx context.Context, g *group) (history.Horizon, error) {
 	if err := s.j.lock(ctx); err != nil {
 		return history.Horizon{}, err
 	}
-	open, h := s.cursors(*g)
+	all, h := s.cursors(*g)
 	s.j.unlock()
-	var ended []*cursor
+
+	open := slices.SortedFunc(slices.Values(all), compareCursors)
 	for len(open) > 0 {
-		switch c := slices.MaxFunc(open, compareCursors); {
+		// Only the last cursor has moved.
+		for i := len(open) - 1; i > 0 && compareCursors(open[i-1], open[i]) > 0; i-- {
+			open[i-1], open[i] = open[i], open[i-1]
+		}
+
+		c := open[len(open)-1]
+		switch {
 		case len(c.found) > 0:
 			r := c.found[len(c.found)-1].ref
 			c.found = c.found[:len(c.found)-1]
 			x := decode(c.buf[r.offset:r.end])
-			// Another lane may have lost a later change of the node, or the deletion of an ancestor whose ACL hides it.
-			if slices.ContainsFunc(ended, func(e *cursor) bool { return x.Zxid <= e.horizon.Zxid && op.Within(x.Path, e.lane.dir) }) {
+			if slices.ContainsFunc(all, func(other *cursor) bool { return other.hides(x) }) {
 				h.Moment = h.Moment.Max(x.Moment)
 			} else if !s.f(x, r) {
 				return h, nil
@@ -119,8 +137,14 @@ func (s *scan) group(ctx context.Context, g *group) (history.Horizon, error) {
 				return h, err
 			}
 		default:
-			open = slices.DeleteFunc(open, func(o *cursor) bool { return o == c })
-			ended, h = append(ended, c), h.Max(c.horizon)
+			open = open[:len(open)-1]
+			c.ended = true
+			h = h.Max(c.horizon)
+		}
+
+		if len(c.found) == 0 && c.buf != nil {
+			s.buf, c.buf = c.buf, nil
+			s.found, c.found = c.found, nil
 		}
 	}
 	return h, nil
@@ -130,6 +154,9 @@ func (s *scan) group(ctx context.Context, g *group) (history.Horizon, error) {
 func (s *scan) read(ctx context.Context, c *cursor) error {
 	l, seg := c.lane, c.segments[len(c.segments)-1]
 	c.segments = c.segments[:len(c.segments)-1]
+	c.buf, s.buf = s.buf, nil
+	c.found, s.found = s.found, nil
+
 	err := s.j.use(ctx, l, seg, func() (err error) {
 		c.buf, err = s.j.read(seg, 0, seg.size(), c.buf)
 		return err
