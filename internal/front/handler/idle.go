@@ -172,11 +172,11 @@ func (q *idleLine) watch(b frontend.Backend, timeout time.Duration) error {
 		v, _, err := b.View(ctx, op.ReadOptions{Level: op.Eventual, MinZxid: at})
 		return v, ReadError(err)
 	}
-	v, err := view(0)
+	first, err := view(0)
 	if err != nil {
 		return err
 	}
-	events, err := b.Watch(watch.Filter{Path: q.dir, Scope: watch.Subtree, Types: watch.TypesOf(op.Created, op.Deleted), Auth: operator}, v.Zxid())
+	events, err := b.Watch(watch.Filter{Path: q.dir, Scope: watch.Subtree, Types: watch.TypesOf(op.Created, op.Deleted), Auth: operator}, first.Zxid())
 	if err != nil {
 		return err
 	}
@@ -188,13 +188,17 @@ func (q *idleLine) watch(b frontend.Backend, timeout time.Duration) error {
 			return nil
 		}
 		_, at, err := events.Take(TakeEvents)
-		if err == nil {
-			v, err = view(at)
+		if err != nil {
+			return err
 		}
+
+		// A variable outside the loop could keep the whole state in memory during the wait.
+		v, err := view(at)
 		if err != nil {
 			return err
 		}
 		q.giveTurns(v, turns)
+
 		select {
 		case <-events.Ready():
 		case <-q.changed:
