@@ -45,7 +45,8 @@ type SetAccount struct {
 type RemoveAccount struct{ Name string }
 
 // AddToken gives an account another token, or a token that it has another expiry time. The error is node_exists if
-// another token has the name or the hash.
+// another token has the name or the hash. From state version 8 on, a token beyond MaxTokens
+// replaces the one that has expired first, if any has.
 type AddToken struct {
 	Account string
 	Token   Token

@@ -258,6 +258,13 @@ var doctorDrills = map[string]struct {
 		d.must("coord accounts token add shop --ttl 2160h")
 		d.must("coord accounts token remove batch first")
 		d.finds(0, "note [token] …shop")
+
+		// Expired tokens neither block a new one, nor are they a finding beside a valid one.
+		for range op.MaxTokens {
+			d.must("coord accounts token add shop --ttl 1s")
+			time.Sleep(2 * time.Second)
+		}
+		d.findsNothing()
 	}},
 	"subject": {1, nil, func(d *drill) {
 		d.must("coord rules set / x509:CN=ops=admin")
