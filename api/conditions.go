@@ -27,8 +27,8 @@ func (c *call) condition(path string, v spec.IfVersion) (op.Cond, bool) {
 	return op.Cond{Version: v.Expected()}, hasVersion
 }
 
-// never is a condition that no node meets.
-var never = op.Cond{Version: math.MaxInt32}
+// never is a condition that no node meets: it takes more than one zxid to reach that version.
+var never = op.Cond{Version: math.MaxInt32, Mzxid: 1}
 
 // ifMatch converts If-Match into a condition. The state machine compares only one version, so from several ETags ifMatch chooses
 // the one that the node has now. Weak ETags, and ETags that aren't from coord, match nothing.

@@ -115,7 +115,7 @@ type Creation struct {
 
 // IfVersion is a condition on the version of a node.
 type IfVersion struct {
-	Version *int64 `json:"version" min:"-1" max:"2147483647" doc:"version that the node's data must have, or its access control list if that is set; -1 for any"`
+	Version *int64 `json:"version" min:"-2147483648" max:"2147483647" doc:"version that the node's data must have, or its access control list if that is set; -1 for any"`
 }
 
 // Expected returns the version, or op.AnyVersion.
