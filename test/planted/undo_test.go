@@ -27,6 +27,12 @@ func init() {
 		{"undo-evicts-itself", "the records of an undo push its deletion out of the journal", []edit{
 			{"internal/cluster/journal/lane.go", `limit *= 2`, ``},
 		}, "internal/front/undo:TestDeletionThatFillsJournal"},
+		{"journal-ended-lane-forgotten", "the horizon of a lane ends with the lane", []edit{
+			{"internal/cluster/journal/group.go", `l.parent.horizon = l.parent.horizon.Max(h)`, ``},
+		}, "internal/cluster/journal:TestEndedLaneHidesOlderRecords"},
+		{"journal-idle-by-leader", "a leader's wrong clock makes a recent deletion idle", []edit{
+			{"internal/cluster/journal/queue.go", `cmp.Or(batch.Latest, q.now)`, `cmp.Or(batch.Wall, q.now)`},
+		}, "internal/cluster/journal:TestDeletionOutlastsFlood"},
 		{"undo-route-not-stretched", "the route of an undo doesn't let the journal grow", []edit{
 			{"api/undo.go", `end := j.Stretch()`, `end := func() {}`},
 		}, "api:TestUndoLargerThanFreeJournal"},
