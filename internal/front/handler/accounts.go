@@ -81,6 +81,7 @@ func PutToken(ctx context.Context, x Request, in *spec.TokenSettings) (*spec.Iss
 	})
 	err = errcode.Explain(err, op.BadRequest, badName, in.Name)
 	err = errcode.Explain(err, op.NodeExists, "%s has another token called %s, or the same secret is in use", in.Account, in.Name)
+	err = errcode.Explain(err, op.QuotaExceeded, "%s has the maximum of %d tokens; remove one that no client uses", in.Account, op.MaxTokens)
 	return out, errcode.Explain(err, op.NoNode, noAccount, in.Account)
 }
 
