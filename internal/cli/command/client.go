@@ -328,7 +328,7 @@ func (a *Invocation) complete(e *Error) {
 	}
 	const name = "idempotency-key"
 	flag := a.Cmd.Flags().Lookup(name)
-	if !e.unknown || flag == nil {
+	if !e.unknown || flag == nil || flag.Value.String() == "" {
 		return
 	}
 	key := flag.Value.String()

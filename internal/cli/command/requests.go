@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"net/http"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -35,6 +36,8 @@ type WriteOptions struct {
 	Secret  string // of the session
 	IfMatch string // an ETag, without quotes
 	Absent  bool   // only create
+
+	chosenBy *WriteFlags // that have chosen Key because the user gave none; may be nil
 }
 
 // Header returns the headers of the options that are set.
@@ -78,6 +81,31 @@ func Ask[In, Out any](ctx context.Context, a *Invocation, r spec.Route[In, Out],
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	return coord.Ask(ctx, a.Client, r, in, h...)
+}
+
+// AskToDelete is Ask for a cleanup, which must also work if there is no room for an idempotency
+// key. It then goes without a key, unless the user has chosen one, and a lost response is an error.
+//
+// Repeating a deletion without a key isn't safe: the first attempt could arrive after the command
+// has succeeded, and delete new nodes.
+func AskToDelete[In, Out any](ctx context.Context, a *Invocation, r spec.Route[In, Out], in *In, w WriteOptions) (*Out, *coord.Answer, error) {
+	out, answer, err := Ask(ctx, a, r, in, w.Header())
+	full := errors.Is(err, &op.Error{Code: op.WindowFull}) || errors.Is(err, &op.Error{Code: op.NoSpace})
+	if full && w.chosenBy != nil {
+		w.Key, w.chosenBy.key = "", "" // an error must not advise a retry with this key
+	}
+	if !full || w.Key != "" {
+		return out, answer, err
+	}
+
+	return Ask(ctx, a, WithoutKey(r), in, w.Header())
+}
+
+// WithoutKey returns a copy of a route, to whose requests Ask adds no idempotency key.
+func WithoutKey[In, Out any](r spec.Route[In, Out]) spec.Route[In, Out] {
+	info := *r.Info
+	info.ManualKey = true
+	return spec.Route[In, Out]{Info: &info}
 }
 
 // AskMember sends a request once, to one endpoint. It doesn't fail over, because the caller examines that member.

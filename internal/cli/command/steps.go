@@ -3,6 +3,8 @@ package command
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/op"
@@ -43,65 +45,122 @@ func (d *subtreeDeleter) count(ctx context.Context) {
 	}
 }
 
-// stepNodes is the maximum number of nodes in a step. It is far below the limit for a transaction, so that other
-// requests needn't wait long.
+// stepNodes is the number of nodes that a step should have. It is far below the limit for a
+// transaction, so that other requests needn't wait long. Steps must not be much smaller, because
+// each one uses an idempotency key, even if it fails.
 const stepNodes = 1000
 
-// subtree deletes a node and everything below it.
+var (
+	errGone     = &op.Error{Code: op.NoNode}
+	errTooLarge = &op.Error{Code: op.TooLarge}
+)
+
+// subtree deletes a node and everything below it. It doesn't wait for the node to be empty, which
+// may never happen while other clients add children.
 func (d *subtreeDeleter) subtree(ctx context.Context, path string) error {
 	for {
-		switch n, _, err := d.page(ctx, path); {
-		case err != nil:
-			return err
-		case n == 0:
-			return d.step(ctx, []string{path})
-		}
-	}
-}
-
-// page deletes the first children of a node, and returns their number, and whether it had more.
-func (d *subtreeDeleter) page(ctx context.Context, path string) (n int, more bool, err error) {
-	in := &spec.ChildrenPage{NodePath: spec.NodePath{Path: path}, Stat: true, NodePage: spec.NodePage{Limit: stepNodes}}
-	page, _, err := Ask(ctx, d.a, spec.ReadChildren, in)
-	switch {
-	case errors.Is(err, &op.Error{Code: op.NoNode}):
-		return 0, false, nil // another client has already deleted it
-	case err != nil:
-		return 0, false, err
-	}
-	return len(page.Children), page.Next != "", d.children(ctx, path, page.Children)
-}
-
-// children deletes children of path: leaves together, and others one by one.
-func (d *subtreeDeleter) children(ctx context.Context, path string, list []spec.Child) error {
-	var leaves, others []string
-	for _, n := range list {
-		if child := op.Join(path, n.Name); n.Stat != nil && n.Stat.NumChildren == 0 {
-			leaves = append(leaves, child)
-		} else {
-			others = append(others, child)
-		}
-	}
-	if err := d.step(ctx, leaves); err != nil {
-		return err
-	}
-	for _, child := range others {
-		err := d.step(ctx, []string{child})
-		if errors.Is(err, &op.Error{Code: op.TooLarge}) {
-			err = d.subtree(ctx, child)
-		}
+		n, more, err := d.page(ctx, path)
 		if err != nil {
 			return err
 		}
+		if more && n > 0 {
+			continue
+		}
+
+		switch err := d.step(ctx, []string{path}); {
+		case errors.Is(err, errGone):
+			return nil
+		case n == 0 || !errors.Is(err, errTooLarge):
+			return err
+		}
 	}
-	return nil
 }
 
-// step deletes subtrees in one transaction. If another client has deleted one of them, it deletes them one by one.
-func (d *subtreeDeleter) step(ctx context.Context, paths []string) error {
+// list returns the first children of a node. A missing node has none.
+func (d *subtreeDeleter) list(ctx context.Context, dir string) (list []spec.Child, more bool, err error) {
+	in := &spec.ChildrenPage{NodePath: spec.NodePath{Path: dir}, Stat: true, NodePage: spec.NodePage{Limit: stepNodes}}
+	page, _, err := Ask(ctx, d.a, spec.ReadChildren, in)
+	switch {
+	case errors.Is(err, errGone):
+		return nil, false, nil
+	case err != nil:
+		return nil, false, err
+	}
+	return page.Children, page.Next != "", nil
+}
+
+// page deletes the first children of a node, and returns their number, and whether it had more.
+func (d *subtreeDeleter) page(ctx context.Context, dir string) (n int, more bool, err error) {
+	list, more, err := d.list(ctx, dir)
+	if err != nil {
+		return 0, false, err
+	}
+
+	var paths []string
+	nodes := 0 // a lower bound, because a listing doesn't show deeper levels
+	for i, child := range list {
+		paths = append(paths, op.Join(dir, child.Name))
+		nodes++
+		if child.Stat != nil {
+			nodes += int(child.Stat.NumChildren)
+		}
+		if nodes >= stepNodes || i == len(list)-1 {
+			if err := d.children(ctx, dir, paths); err != nil {
+				return 0, false, err
+			}
+			paths, nodes = nil, 0
+		}
+	}
+	return len(list), more, nil
+}
+
+// children deletes children of dir with their subtrees: at once if possible, otherwise in halves.
+func (d *subtreeDeleter) children(ctx context.Context, dir string, paths []string) error {
 	if len(paths) == 0 {
 		return nil
 	}
+
+	switch err := d.step(ctx, paths); {
+	case errors.Is(err, errGone) && len(paths) == 1:
+		return nil
+	case errors.Is(err, errGone):
+		if paths, err = d.remaining(ctx, dir, paths); err != nil {
+			return err
+		}
+	case !errors.Is(err, errTooLarge):
+		return err
+	case len(paths) == 1:
+		return d.subtree(ctx, paths[0])
+	}
+
+	// The later half comes first, because nodes often expire or are consumed in the order of their
+	// names. In that order, every step would collide with these deletions.
+	half := len(paths) / 2
+	if err := d.children(ctx, dir, paths[half:]); err != nil {
+		return err
+	}
+	return d.children(ctx, dir, paths[:half])
+}
+
+// remaining returns those of the children of dir that may still exist.
+func (d *subtreeDeleter) remaining(ctx context.Context, dir string, paths []string) (left []string, err error) {
+	list, more, err := d.list(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+
+	byName := func(c spec.Child, name string) int { return strings.Compare(c.Name, name) }
+	for _, path := range paths {
+		i, found := slices.BinarySearchFunc(list, op.Base(path), byName)
+		if found || (more && i == len(list)) {
+			left = append(left, path)
+		}
+	}
+	return left, nil
+}
+
+// step deletes subtrees in one transaction.
+func (d *subtreeDeleter) step(ctx context.Context, paths []string) error {
 	t := &spec.Txn{}
 	if d.cond != (spec.If{}) {
 		t.Checks = []spec.Operation{&spec.CheckOp{Target: spec.Target{Path: spec.Path(d.root)}, If: d.cond}}
@@ -109,20 +168,12 @@ func (d *subtreeDeleter) step(ctx context.Context, paths []string) error {
 	for _, p := range paths {
 		t.Ops = append(t.Ops, &spec.DeleteOp{Target: spec.Target{Path: spec.Path(p)}, Recursive: true})
 	}
-	res, _, err := Ask(ctx, d.a, spec.RunTxn, t, WriteOptions{Fence: d.fence}.Header())
-	switch gone := errors.Is(err, &op.Error{Code: op.NoNode}); {
-	case gone && len(paths) == 1:
-		return nil
-	case gone || (errors.Is(err, &op.Error{Code: op.TooLarge}) && len(paths) > 1):
-		for _, p := range paths {
-			if err := d.step(ctx, []string{p}); err != nil {
-				return err
-			}
-		}
-		return nil
-	case err != nil:
+
+	res, _, err := AskToDelete(ctx, d.a, spec.RunTxn, t, WriteOptions{Fence: d.fence})
+	if err != nil {
 		return err
 	}
+
 	for _, r := range res.Results {
 		if r.Deleted != nil {
 			d.deleted += *r.Deleted

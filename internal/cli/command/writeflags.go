@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"crypto/rand"
 	"strings"
 
@@ -30,8 +29,12 @@ func (w *WriteFlags) AddTo(c *cobra.Command, conditional bool) {
 
 // WriteOptions returns the headers of the write. It chooses an idempotency key if there is none.
 func (w *WriteFlags) WriteOptions(c *cobra.Command) WriteOptions {
-	w.key = cmp.Or(w.key, rand.Text()) // an error can name it
-	return WriteOptions{Key: w.key, Fence: w.fence, IfMatch: strings.Trim(w.match, `"`)}
+	o := WriteOptions{Key: w.key, Fence: w.fence, IfMatch: strings.Trim(w.match, `"`)}
+	if w.key == "" {
+		w.key = rand.Text() // an error can name it
+		o.Key, o.chosenBy = w.key, w
+	}
+	return o
 }
 
 // VersionCondition returns the condition of --if-version, which may be empty.

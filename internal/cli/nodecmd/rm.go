@@ -64,7 +64,7 @@ Exit code 3: the node doesn't exist. 4: it has children and -R is missing, or th
 func remove(ctx context.Context, a *command.Invocation, path string, recursive bool, v spec.IfVersion, w command.WriteOptions) (int64, error) {
 	a.Progress("deleting %s", path)
 	in := &spec.NodeDeletion{NodePath: spec.NodePath{Path: path}, IfVersion: v, Recursive: recursive}
-	res, _, err := command.Ask(ctx, a, spec.DeleteNode, in, w.Header())
+	res, _, err := command.AskToDelete(ctx, a, spec.DeleteNode, in, w)
 	if recursive && errors.Is(err, &op.Error{Code: op.TooLarge}) {
 		a.Note("%s is too large for one request: it is deleted in steps, not at once", path)
 		n, err := a.DeleteInSteps(ctx, path, spec.If{IfVersion: v, IfMatch: w.IfMatch}, w.Fence)

@@ -111,7 +111,7 @@ func deleteInSteps(
 ) (*coord.Answer, error) {
 	for deleted := 0; ; {
 		a.Progress("removing %s: %d nodes are deleted", name, deleted)
-		_, answer, refusal := command.Ask(ctx, a, r, &spec.Named{Name: name})
+		_, answer, refusal := command.AskToDelete(ctx, a, r, &spec.Named{Name: name}, command.WriteOptions{})
 		if contents == nil || !errors.Is(refusal, &op.Error{Code: op.TooLarge}) {
 			return answer, refusal
 		}

@@ -79,20 +79,32 @@ func cancelItems(g *command.Globals) *cobra.Command {
 			return aName("queue", len(args))(c, args)
 		},
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
-			return settleEach(ctx, a, args[0], args[1:], "cancel", spec.CancelItem, "queues show")
+			return settleEach(ctx, a, args[0], args[1:], false, "cancel", spec.CancelItem, "queues show")
 		}),
 	})
 }
 
 // settleEach sends a request for each item, until one fails. lister is the command that shows such items.
+//
+// With all, ids are all failed items, which can be more than the caller has idempotency keys. They
+// need none: an item that is gone counts as done, so a request can be repeated. At worst, an item
+// that has failed again in between gets one more retry.
 func settleEach(
-	ctx context.Context, a *command.Invocation, name string, ids []string,
+	ctx context.Context, a *command.Invocation, name string, ids []string, all bool,
 	what string, r spec.Route[spec.FailedName, spec.FailedSettled], lister string,
 ) error {
+	if all {
+		r = command.WithoutKey(r)
+		r.Headers.Repeatable = true
+	}
+
 	for i, id := range ids {
 		a.Progress("%d of %d items done", i, len(ids))
 		in := &spec.FailedName{Named: spec.Named{Name: name}, ItemName: spec.ItemName{Item: id}}
-		_, answer, err := command.Ask(ctx, a, r, in)
+		_, answer, err := command.AskToDelete(ctx, a, r, in, command.WriteOptions{})
+		if all && errors.Is(err, &op.Error{Code: op.NoNode}) {
+			continue
+		}
 		if err != nil {
 			return withNextStep(command.Failed(err, "%s item %s of queue %q", what, id, name), command.Proposal(lister, name), op.NoNode, op.PreconditionFailed)
 		}
@@ -133,7 +145,7 @@ func settleFailed(
 				break
 			}
 		}
-		return settleEach(ctx, a, args[0], ids, what, r, "queues failed")
+		return settleEach(ctx, a, args[0], ids, all, what, r, "queues failed")
 	})
 	c.Flags().BoolVar(&all, "all", false, "all failed items")
 	return g.WithFlags(c)
