@@ -90,7 +90,9 @@ func (w *Write) End(res *op.Result) {
 	}
 	for _, a := range actions {
 		if !w.g.selector.Minor(a, res) {
-			w.g.Record(w.caller, a.Done(res), res)
+			r := w.g.newRecord(w.caller, a.Done(res), res)
+			r.Routine = a.Routine
+			w.g.cfg.Audit.Write(r)
 		}
 	}
 }
@@ -101,6 +103,10 @@ func isRefusal(err *op.Error) bool {
 
 // Record writes an action to the audit log. It is for what isn't a request to the state machine.
 func (g *Guard) Record(c *Caller, a audit.Action, res *op.Result) {
+	g.cfg.Audit.Write(g.newRecord(c, a, res))
+}
+
+func (g *Guard) newRecord(c *Caller, a audit.Action, res *op.Result) audit.Record {
 	r := audit.Record{Request: c.Request.String(), Action: a, Err: res.Err, Zxid: res.Zxid}
 	for _, id := range c.Auth {
 		if id.Scheme == "ip" {
@@ -118,7 +124,7 @@ func (g *Guard) Record(c *Caller, a audit.Action, res *op.Result) {
 	} else if r.Err != nil {
 		r.Futile = !g.Current().Allows(a.Path, c.Auth, op.AllPerm&^op.Read)
 	}
-	g.cfg.Audit.Write(r)
+	return r
 }
 
 // Failed records a failed request if the caller was refused. The action's path is used if the error has none.

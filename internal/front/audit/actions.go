@@ -20,6 +20,9 @@ type Action struct{ Op, Path, Detail string }
 type Step struct {
 	Action
 	Index int // of the operation
+
+	// Routine marks what an application may do with each of its requests. Such records are limited.
+	Routine bool
 }
 
 // Done returns the action, with what only the result of its transaction shows: the item of a receipt.
@@ -50,10 +53,20 @@ type Selector struct {
 func (s *Selector) Actions(session op.SessionID, ops ...op.Op) (all []Step) {
 	for i, o := range ops {
 		if a, ok := s.action(session, o); ok {
-			all = append(all, Step{a, i})
+			all = append(all, Step{a, i, !s.Writes && isRoutine(a, ops[:i])})
 		}
 	}
 	return all
+}
+
+// isRoutine reports whether an action makes a new node or deletes a subtree. Neither changes the
+// protection of a node that stays. before has the earlier operations of the transaction.
+func isRoutine(a Action, before []op.Op) bool {
+	if a.Op == op.VerbSetQuota.String() && len(before) > 0 { // each new queue sets one
+		x, ok := before[len(before)-1].(*op.Create)
+		return ok && x.Path == a.Path && !x.Replace && !x.Sequence
+	}
+	return a.Op == op.VerbCreate.String() || a.Op == deleteRecursive
 }
 
 func (s *Selector) action(session op.SessionID, o op.Op) (a Action, recorded bool) {
