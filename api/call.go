@@ -78,10 +78,23 @@ func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	err := c.run()
 	c.limitUnreadBody()
 	code := c.finish(err)
+	if err != nil && c.r.Context().Err() != nil {
+		code = s.codeAfterHangUp(code)
+	}
 	s.metrics.RequestDone(metrics.HTTP, c.routeName(), code, s.now().Sub(start)-c.waited)
 	if c.broken {
 		panic(http.ErrAbortHandler) // net/http closes the connection
 	}
+}
+
+// codeAfterHangUp returns the code by which the metrics count a request whose client has hung up.
+// A request that is cut short gets the same errors as in an outage, and those count for an alert.
+// At a stale member they stay, because in an outage many clients give up before the member does.
+func (s *Server) codeAfterHangUp(code op.Code) op.Code {
+	if stale, _ := s.frontend.Stale(); stale == nil && (code == op.NoQuorum || code == op.OutcomeUnknown) {
+		return op.Timeout
+	}
+	return code
 }
 
 // identify sets the caller from its connection: the address, and the certificate.

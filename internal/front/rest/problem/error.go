@@ -3,6 +3,7 @@
 package problem
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -48,6 +49,9 @@ func Of(err error) *Error {
 	}
 	if e, ok := errors.AsType[*op.Error](err); ok {
 		return &Error{What: e}
+	}
+	if errors.Is(err, context.Canceled) { // usually because the client has hung up
+		return &Error{What: &op.Error{Code: op.Timeout, Outcome: op.Unknown, Detail: "the request was cancelled"}}
 	}
 	return &Error{What: &op.Error{Code: op.Internal, Outcome: op.Unknown, Detail: "see the log"}}
 }
