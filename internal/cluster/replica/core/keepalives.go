@@ -62,6 +62,7 @@ type keepalives struct {
 	follows map[op.SessionID][]*Follow // told of each change of the session, in the order of the log
 
 	deadlines    deadlines
+	expiryLog    expiryLog
 	pendingRound keepaliveRound // on a leader: received since the current round began, so only the next one confirms it
 	nextTick     time.Duration  // when the next tick of the tracker is due, by Clock.Mono
 }
@@ -342,18 +343,7 @@ func (l *keepalives) expired(x *op.Expire) {
 			padded[i].Timeout = l.padded(padded[i].Timeout)
 		}
 		l.tracker.Unproposed(padded)
-		l.logExpiry(x)
-	}
-}
-
-// logExpiry names the ZooKeeper clients that have lost their session, because they can't be told why. The published view is still
-// the one before the expiry.
-func (l *keepalives) logExpiry(x *op.Expire) {
-	for _, e := range x.Sessions {
-		if s, ok := l.c.pub.View.Session(e.Session); ok && s.ZooKeeper && !l.c.machine.Alive(s.ID) {
-			l.c.cfg.Log(Info, "the session of a ZooKeeper client has expired",
-				"session", s.ID.String(), "name", s.Name, "timeout", s.Timeout, "ephemeral_nodes", s.EphemeralCount())
-		}
+		l.expiryLog.write(l.c, x)
 	}
 }
 
