@@ -73,6 +73,7 @@ type process struct {
 	http, peers string
 	list        string
 	flags       []string     // further flags of coord serve
+	under       []string     // like that of the cluster, for this member alone
 	https       *http.Client // nil without TLS
 	files       int          // limit of open files; 0 for that of this process
 	log         *liveLog
@@ -123,7 +124,7 @@ func (c *cluster) start(p *process) {
 	if p.files > 0 {
 		args = append([]string{"sh", "-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, p.files), "sh"}, args...)
 	}
-	args = append(slices.Clone(c.under), args...)
+	args = slices.Concat(c.under, p.under, args)
 	p.cmd = exec.Command(args[0], args[1:]...)
 	p.cmd.Env = slices.Concat([]string{"COORD_HEADER_TIMEOUT=" + slowest.String()}, os.Environ(), c.env)
 	p.cmd.Stderr = p.log
@@ -208,7 +209,11 @@ func (p *process) do(ctx context.Context, method, path, body string, header map[
 	if p.https != nil {
 		scheme, client = "https://", p.https
 	}
-	req, err := http.NewRequestWithContext(ctx, method, scheme+p.http+path, strings.NewReader(body))
+	return sendWith(ctx, client, method, scheme+p.http+path, body, header)
+}
+
+func sendWith(ctx context.Context, client *http.Client, method, url, body string, header map[string]string) (int, string, http.Header) {
+	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
 		panic(err)
 	}
