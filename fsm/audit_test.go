@@ -71,6 +71,9 @@ func dump(s *state) string {
 	fmt.Fprintf(&b, "ids %v\n", slices.Collect(s.byID.Ascend(0)))
 	fmt.Fprintf(&b, "requests %v\n", slices.Collect(s.requestSessions.Ascend(requestSession{})))
 	fmt.Fprintf(&b, "births %v\n", slices.Collect(s.keysByAge.Ascend(keyAge{})))
+	x := &s.sessionKeys
+	fmt.Fprintln(&b, "session keys", slices.Collect(x.all.Ascend(sessionKey{})), maps.Collect(x.bytes.Snapshot().All()))
+	fmt.Fprintln(&b, "ended", slices.Collect(x.ended.Ascend(0)), x.endedKeys, x.endedBytes, maps.Collect(x.endedBytesOf.Snapshot().All()))
 	fmt.Fprintf(&b, "due %v\n", slices.Collect(s.due.Ascend(due{})))
 	fmt.Fprintf(&b, "calendar %v\n", slices.Collect(s.calendarDue.Ascend(due{})))
 	fmt.Fprintf(&b, "leftovers %v\n", slices.Collect(s.leftovers.Ascend(due{})))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/coord-kv/coord/op"
@@ -177,7 +178,9 @@ func (m *model) kept() (n int64) {
 		n += m.keptBy(s)
 	}
 	for id, k := range m.keys {
-		n += keptKey(id, k)
+		if m.endedSession(id) == 0 {
+			n += keptKey(id, k)
+		}
 	}
 	return n
 }
@@ -217,7 +220,7 @@ func (m *model) free(client string) int64 {
 		}
 	}
 	for id, k := range m.keys {
-		if k.client == client {
+		if k.client == client && m.endedSession(id) == 0 {
 			own += keptKey(id, k)
 		}
 	}
@@ -237,8 +240,28 @@ func (m *model) old(k modelKey) bool {
 	return m.age-k.created >= uint64(m.limits.KeyWindow/time.Millisecond)
 }
 
-// sweep deletes up to eight outdated keys, the oldest first. It reports whether there were any.
-func (m *model) sweep() { m.drop(8) }
+// endedSession returns the session with which a key has ended, or 0.
+func (m *model) endedSession(key [2]string) (id op.SessionID) {
+	text, ok := strings.CutPrefix(key[0], "session:")
+	if m.stateVersion < 8 || !ok || id.UnmarshalText([]byte(text)) != nil || m.sessions[id].id != 0 {
+		return 0
+	}
+	return id
+}
+
+// sweep deletes up to eight outdated keys, the oldest first, and up to eight ended ones.
+func (m *model) sweep() {
+	m.drop(8)
+
+	ids := slices.SortedFunc(maps.Keys(m.keys), func(a, b [2]string) int {
+		return cmp.Or(cmp.Compare(m.endedSession(a), m.endedSession(b)),
+			cmp.Compare(m.keys[a].client, m.keys[b].client), cmp.Compare(a[1], b[1]))
+	})
+	ids = slices.DeleteFunc(ids, func(id [2]string) bool { return m.endedSession(id) == 0 })
+	for _, id := range ids[:min(8, len(ids))] {
+		delete(m.keys, id)
+	}
+}
 
 func (m *model) drop(n int) (any bool) {
 	ids := slices.SortedFunc(maps.Keys(m.keys), func(a, b [2]string) int {
@@ -312,6 +335,9 @@ func (m *model) sequenced(r *op.Request) op.Result {
 
 func (m *model) keyed(r *op.Request) op.Result {
 	id := [2]string{r.Key.Principal, r.Key.Key}
+	if m.endedSession(id) != 0 {
+		return m.refused(op.SessionExpired, op.Refused)
+	}
 	if k, ok := m.keys[id]; ok && !m.old(k) {
 		if k.hash != r.Key.Hash {
 			m.zxid++

@@ -101,6 +101,9 @@ func (g *generator) request() *op.Request {
 	}
 	if g.one(8) {
 		r.Key = &op.Key{Principal: pick(g, "ann", "bob"), Key: fmt.Sprint(g.IntN(5)), Hash: [16]byte{byte(g.IntN(2))}}
+		if r.Session != 0 && r.Key.Principal == "bob" {
+			r.Key.Principal = "session:" + r.Session.String()
+		}
 	}
 	r.Op = g.op(r)
 	if x, ok := r.Op.(*op.Lead); ok && g.one(2) {

@@ -45,6 +45,18 @@ func numbered(format string) func(int) string {
 	return func(i int) string { return fmt.Sprintf(format, i) }
 }
 
+// keysInLeases opens a lease before each n writes. The id of a lease is the number of its request.
+func keysInLeases(n int) growth {
+	return func(i int) *op.Request {
+		if i%(n+1) == 0 {
+			return &op.Request{Op: &op.OpenSession{Lease: true}}
+		}
+		id := op.SessionID(1 + i - i%(n+1))
+		key := &op.Key{Principal: "session:" + id.String(), Key: fmt.Sprintf("%036d", i)}
+		return &op.Request{Session: id, Key: key, Op: &op.Set{Path: "/", If: op.Always}}
+	}
+}
+
 const curatorName = "_c_0f8fad5b-d9cb-469f-a165-70867728950e-lock-"
 
 var growths = map[string]growth{
@@ -73,6 +85,8 @@ var growths = map[string]growth{
 	"leases": func(i int) *op.Request {
 		return &op.Request{Op: &op.OpenSession{Lease: true, Timeout: time.Hour, Name: fmt.Sprint("worker-", i)}}
 	},
+	"keys in one lease":    keysInLeases(100_000),
+	"a lease for each key": keysInLeases(1),
 	"idempotency keys": func(i int) *op.Request {
 		key := &op.Key{Principal: fmt.Sprint("user:", i/1000), Key: fmt.Sprintf("%036d", i)}
 		return &op.Request{Key: key, Op: &op.Set{Path: "/", If: op.Always}}

@@ -86,7 +86,10 @@ func (n *Namespace) refuse(code op.Code, outcome op.Outcome) op.Result {
 func (n *Namespace) keyed(r *op.Request) op.Result {
 	id := keyID{r.Key.Principal, r.Key.Key}
 	k := n.keys[id]
+	ofSession := r.Key.Principal == "session:"+r.Session.String()
 	switch {
+	case n.stateVersion >= 8 && ofSession && n.sessions[r.Session] == nil:
+		return n.refuse(op.SessionExpired, op.Refused)
 	case k == nil || n.age-k.born >= uint64(n.limits.KeyWindow.Milliseconds()):
 	case k.hash != r.Key.Hash:
 		return n.stamp(n.no(op.KeyMismatch))

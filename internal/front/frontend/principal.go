@@ -5,13 +5,14 @@ import (
 	"encoding/hex"
 	"slices"
 
+	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/op"
 )
 
 // Principal returns the owner of the idempotency keys of a session, or without one of an identity.
 func Principal(session op.SessionID, auth []op.Identity) string {
 	if session != 0 {
-		return "session:" + session.String()
+		return room.SessionPrincipal(session)
 	}
 	for _, id := range auth {
 		if id.Scheme != "ip" && id.Scheme != "super" {
