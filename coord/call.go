@@ -152,7 +152,7 @@ func Fenced(t Token) AnyWriteOption {
 
 // IdempotencyKey identifies a request, so that it takes effect at most once, even if it is sent several times or by
 // several processes. A retry with the same key gets the first response. Use a new key, such as a UUID, for each request.
-// The cluster keeps responses for an hour by default.
+// The cluster keeps responses for an hour by default, and those of a Session at most until it ends.
 //
 // The writes of a Session don't need a key. A write with a key isn't ordered with the other writes of its Session.
 func IdempotencyKey(key string) AnyWriteOption {

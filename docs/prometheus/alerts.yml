@@ -161,9 +161,17 @@ groups:
           summary: "The tree of {{ $labels.job }} uses {{ $value | humanizePercentage }} of its quota."
           runbook: coord manual runbooks CoordQuotaNearlyFull
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordquotanearlyfull
+      - alert: CoordRetryLimitNear
+        expr: >- # without "for", because a steady writer uses up the rest within minutes
+          max without (instance) (coord_retry_limit_used_ratio) >= 0.8
+        labels: {severity: warning}
+        annotations:
+          summary: "A client of {{ $labels.job }} uses {{ $value | humanizePercentage }} of the limit {{ $labels.limit }}."
+          runbook: coord manual runbooks CoordRetryLimitNear
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordretrylimitnear
       - alert: CoordRequestErrors
         expr: >-
-          sum without (instance, transport, op, code) (rate(coord_requests_total{code=~"internal|overloaded|no_leader|no_quorum|outcome_unknown|no_space"}[5m])) / sum without (instance, transport, op, code) (rate(coord_requests_total[5m])) > 0.01
+          sum without (instance, transport, op, code) (rate(coord_requests_total{code=~"internal|overloaded|no_leader|no_quorum|outcome_unknown|no_space|window_full"}[5m])) / sum without (instance, transport, op, code) (rate(coord_requests_total[5m])) > 0.01
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -353,6 +353,30 @@ tests:
               summary: "10% of the requests to coord fail for reasons of the service."
               runbook: coord manual runbooks CoordRequestErrors
               runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordrequesterrors
+  - name: a client sends 50 idempotency keys a second, until its writes fail
+    interval: 1m
+    input_series:
+      - {series: 'coord_retry_limit_used_ratio{job="coord", instance="n1", limit="principal_keys"}', values: "0+0.03x33 1x25"}
+      - {series: 'coord_retry_limit_used_ratio{job="coord", instance="n1", limit="all_results"}', values: "0.1x59"}
+      - {series: 'coord_requests_total{job="coord", instance="n1", code="window_full"}', values: "0x33 0+3000x25"}
+    alert_rule_test:
+      - {eval_time: 26m, alertname: CoordRetryLimitNear, exp_alerts: []}
+      - eval_time: 27m
+        alertname: CoordRetryLimitNear
+        exp_alerts:
+          - exp_labels: {severity: warning, job: coord, limit: principal_keys}
+            exp_annotations:
+              summary: "A client of coord uses 81% of the limit principal_keys."
+              runbook: coord manual runbooks CoordRetryLimitNear
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordretrylimitnear
+      - eval_time: 50m
+        alertname: CoordRequestErrors
+        exp_alerts:
+          - exp_labels: {severity: warning, job: coord}
+            exp_annotations:
+              summary: "100% of the requests to coord fail for reasons of the service."
+              runbook: coord manual runbooks CoordRequestErrors
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordrequesterrors
   - name: a certificate comes close to its end
     interval: 1m
     input_series:

@@ -130,6 +130,13 @@ var alertDrills = []struct {
 		d.fires()
 		d.resolves(1)
 	}},
+	{"RetryLimitNear", 1, nil, func(d *scrapedDrill) {
+		d.must("coord limits principal_keys=100")
+		d.writeWithKeys(80)
+		d.pass(1, nil)
+		d.fires()
+		d.resolves(1)
+	}},
 	{"QuotaNearlyFull", 1, nil, func(d *scrapedDrill) {
 		d.send("PUT", "/v1/nodes/?quota", `{"hard_bytes":1000000}`)
 		d.fill(950_000)

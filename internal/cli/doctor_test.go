@@ -53,6 +53,12 @@ func (d *drill) poll(path string) {
 	}
 }
 
+func (d *drill) writeWithKeys(n int) {
+	for range n {
+		d.must("coord counters add keyed 1") // the command sends a key
+	}
+}
+
 var commonName, organization = []int{2, 5, 4, 3}, []int{2, 5, 4, 10}
 
 // connectAs sends a request with a verified certificate that has this subject.
@@ -181,6 +187,19 @@ var doctorDrills = map[string]struct {
 		d.shows(d.shell("coord status"), "start its workers")
 		d.must("coord queues rm jobs")
 		time.Sleep(time.Minute)
+	}},
+	"retries": {1, nil, func(d *drill) {
+		d.must("coord limits principal_keys=100")
+		d.writeWithKeys(20)
+		d.finds(0, "note [retries] ip:192.0.2.… keys within a minute…allows 1 a minute")
+
+		d.writeWithKeys(60)
+		d.finds(2, "warning [retries] ip:192.0.2.… has 8… keys, and principal_keys is 100\ncoord manual retries")
+		d.shows(d.shell("coord doctor --user eve"), "warning [retries] a client has\nas an administrator")
+
+		d.must("coord limits principal_keys=100000 all_results=25000")
+		d.finds(2, "warning [retries] ip:192.0.2.… of its share of all_results")
+		d.must("coord limits all_results=1000000")
 	}},
 	"polling": {1, nil, func(d *drill) {
 		d.send("PUT", "/v1/nodes/workers", "")

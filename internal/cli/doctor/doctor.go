@@ -51,7 +51,7 @@ var checks = []struct {
 	{"quorum", quorum}, {"disk-space", diskSpace}, {"memory", memory}, {"restarts", restarts},
 	{"lag", lag}, {"token", tokens}, {"subject", subjects}, {"clock", clocks},
 	{"lock-waiters", lockWaiters}, {"polling", polling}, {"versions", versions}, {"backup", backups}, {"history", histories},
-	{"lock-schemes", lockSchemes}, {"imported-sessions", importedSessions}, {"incomplete", incomplete},
+	{"retries", retryLimits}, {"lock-schemes", lockSchemes}, {"imported-sessions", importedSessions}, {"incomplete", incomplete},
 }
 
 // Checks returns the names of all checks: those of package health, and doctor's own.

@@ -10,6 +10,7 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/protocol/manual"
 	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/op"
 )
@@ -139,7 +140,9 @@ func describeSessions(v *fsm.View, who *access.Caller, e *op.Error) string {
 // describeWindow returns the reason of a window_full error. The error doesn't say which limit it was.
 func describeWindow(l op.Limits, o op.Op, e *op.Error) string {
 	shared := fmt.Sprintf("the responses that are stored for this client's retries have reached all_results (%d bytes) or "+
-		"principal_keys (%d keys): %s", l.AllResults, l.PrincipalKeys, room.ExpireResponses)
+		"principal_keys (%d keys in %s): %s. For other ways to a higher rate, see %s",
+		l.AllResults, l.PrincipalKeys, l.KeyWindow, room.ExpireResponses,
+		manual.Ref("docs/retries.md#how-many-writes-a-second"))
 	switch _, isTxn := o.(*op.Txn); {
 	case e.Outcome != op.Decided:
 		return fmt.Sprintf("the session has %d unacknowledged responses (limit seq_window), or %s", l.SeqWindow, shared)

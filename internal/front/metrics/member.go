@@ -26,6 +26,7 @@ type collector struct {
 	open    *prometheus.Desc
 	ended   *prometheus.Desc
 	quota   *prometheus.Desc
+	retries *prometheus.Desc
 	failed  *prometheus.Desc
 	current *prometheus.Desc
 	recipes recipeMetrics
@@ -51,6 +52,7 @@ func newCollector(m Member) *collector {
 		open:    desc("sessions", "Open sessions and leases.", "kind"),
 		ended:   desc("sessions_closed_total", "Sessions and leases ended through this member, by reason; an expiry is the leader's.", "reason"),
 		quota:   desc("store_quota_bytes", "Data quota of the whole tree; 0 means none."),
+		retries: desc("retry_limit_used_ratio", "The largest part of principal_keys, or of its share of all_results, that a client uses.", "limit"),
 		failed:  desc("invariant_violations_total", "Runtime self-checks that failed; must stay 0.", "check"),
 		current: desc("conditions", "Current conditions of this member: what is wrong or unfinished. Absent without any.", "condition", "severity"),
 		recipes: newRecipeMetrics(),
@@ -136,6 +138,7 @@ func (c *collector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- c.open
 	ch <- c.ended
 	ch <- c.quota
+	ch <- c.retries
 	ch <- c.failed
 	ch <- c.current
 	c.recipes.describe(ch)
@@ -195,4 +198,8 @@ func (c *collector) collectState(ch chan<- prometheus.Metric) {
 	gauge(c.open, n.Sessions, "session")
 	gauge(c.open, n.Leases, "lease")
 	c.recipes.collect(ch, countRecipes(v, time.Now()))
+
+	use := v.RetryUse()
+	ch <- prometheus.MustNewConstMetric(c.retries, prometheus.GaugeValue, use.Keys.Ratio(), "principal_keys")
+	ch <- prometheus.MustNewConstMetric(c.retries, prometheus.GaugeValue, use.Bytes.Ratio(), "all_results")
 }

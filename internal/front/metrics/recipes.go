@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/internal/recipe/queue"
@@ -48,8 +49,9 @@ func countRecipes(v *fsm.View, now time.Time) recipeCounts {
 		l := v.Line(lock.Path)
 		c.held[l.Mode] += int64(l.Held)
 		c.waiters += int64(l.Waiting)
-		if l.Waiting > 0 {
-			c.oldestWait = max(c.oldestWait, now.Sub(time.UnixMilli(int64(l.Since))))
+		wait := now.Sub(l.Since.Std())
+		if l.Waiting > 0 && wait > c.oldestWait && !isLeaderLatch(v, lock.Path) {
+			c.oldestWait = wait
 		}
 	}
 	for _, election := range children(v, recipe.ElectionsDir, false, maxCounted) {
@@ -60,6 +62,12 @@ func countRecipes(v *fsm.View, now time.Time) recipeCounts {
 	c.countInstances(v)
 	c.countItems(v, now)
 	return c
+}
+
+// isLeaderLatch reports whether dir is an election of Curator, whose standbys are meant to wait.
+func isLeaderLatch(v *fsm.View, dir string) bool {
+	first := children(v, dir, false, 1)
+	return len(first) > 0 && locknode.Family(first[0].Path) == "curator-latch"
 }
 
 // countItems adds up all queues. A label for each queue would have no bound, and show names to those who may not read them.

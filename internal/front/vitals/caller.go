@@ -5,6 +5,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
@@ -46,6 +47,16 @@ func (c caller) hotPaths(all []health.HotPath) []health.HotPath {
 		}
 	}
 	return all
+}
+
+func (c caller) retryUse() room.RetryUse {
+	use := c.view.RetryUse()
+	if !c.administers() {
+		for _, u := range []*room.ClientUse{&use.Keys, &use.Bytes, &use.Rate} {
+			u.Client, u.Session = "", 0
+		}
+	}
+	return use
 }
 
 func (c caller) busyLocks() (all []health.BusyLock) {
