@@ -32,7 +32,14 @@ func Past(h *History) error {
 		for ; len(reads) > 0 && reads[0].Zxid == ns.Zxid(); reads = reads[1:] {
 			r := &reads[0]
 			want := slices.DeleteFunc(ns.Nodes(), func(n op.Node) bool { return n.Stat.Kind == op.Ephemeral || !op.Within(n.Path, r.Path) })
-			if diff := differNodes(versions(r.Nodes), versions(want)); diff != "" {
+			got := versions(r.Nodes)
+			for i := range got {
+				// The journal has no record of the moment when an implicit directory becomes persistent.
+				if ns.nodes[got[i].Path].implicit && got[i].Stat.Kind == op.Persistent {
+					got[i].Stat.Kind = op.Container
+				}
+			}
+			if diff := differNodes(got, versions(want)); diff != "" {
 				return fmt.Errorf("member %x, %s at zxid %d: %s", r.Member, r.Path, r.Zxid, diff)
 			}
 		}
