@@ -170,9 +170,11 @@ func (k *kubectl) exec(t *testing.T, words []string, fails bool) {
 		}
 		args = args[:n]
 	}
+	var backup string // the member may write a newer one while the command runs
 	for i, arg := range args {
 		if strings.HasPrefix(arg, "/backups/") {
-			args[i] = strings.Replace(p.dir+arg, "FILE", filepath.Base(scheduledBackup(t, p)), 1)
+			backup = filepath.Base(scheduledBackup(t, p))
+			args[i] = strings.Replace(p.dir+arg, "FILE", backup, 1)
 		}
 	}
 	var err error
@@ -185,7 +187,7 @@ func (k *kubectl) exec(t *testing.T, words []string, fails bool) {
 		err = cmd.Run()
 		return args[0] != "members" || cmd.ProcessState.ExitCode() != 4
 	})
-	if (err != nil) != fails || (fails && args[0] == "backup" && !strings.Contains(messages.String(), filepath.Base(scheduledBackup(t, p)))) {
+	if (err != nil) != fails || (fails && args[0] == "backup" && !strings.Contains(messages.String(), backup)) {
 		t.Fatalf("%q: %v\n%s%s", words, err, &out, &messages)
 	}
 }
