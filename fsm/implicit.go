@@ -154,6 +154,36 @@ func (m *machine) keepExisting(x *op.Create, path string) {
 	}
 }
 
+// kindOfCopy returns the kind that a copy of n must have. A copy of an implicit directory can't be
+// implicit, and as a plain container, it would be deleted with whatever is later written to it.
+func (n *node) kindOfCopy() op.NodeKind {
+	if n.extra().implicit {
+		return op.Persistent
+	}
+	return n.kind
+}
+
+// ReadForCopy is Read for an export or an undo: the directories that recipes have created on their
+// way show as persistent.
+func (v *View) ReadForCopy(o op.Op, auth []op.Identity) op.Result {
+	s := v.State.(*state)
+	correct := func(path string, stat *op.Stat) {
+		if stat != nil && stat.Kind == op.Container {
+			n, _ := s.nodes.Get(path)
+			stat.Kind = n.kindOfCopy()
+		}
+	}
+
+	res := s.Read(o, auth)
+	for i := range res.Nodes {
+		correct(res.Nodes[i].Path, &res.Nodes[i].Stat)
+	}
+	if x, ok := o.(*op.Get); ok {
+		correct(x.Path, res.Stat)
+	}
+	return res
+}
+
 // endsUse reports whether the deletion of n starts the time of its implicit parent again. A node
 // that has waited itself doesn't, or each level of a path would add a week.
 func (n *node) endsUse(path string) bool {

@@ -172,6 +172,26 @@ func TestImplicitDirectoryStaysForAWeek(t *testing.T) {
 	c.expect("persistent", "/locks", "/history", "/history/locks")
 }
 
+func TestCopyOfImplicitDirectoryIsPersistent(t *testing.T) {
+	c := newOldClient(t, 8)
+	c.hold("/app/lock", 0)
+	want := []op.NodeKind{op.Persistent, op.Container}
+
+	var exported, journaled []op.NodeKind
+	for _, n := range c.m.View().ReadForCopy(&op.Subtree{Path: "/app"}, nil).Nodes {
+		exported = append(exported, n.Stat.Kind)
+	}
+	deletion := &op.Request{Op: &op.Delete{Path: "/app", If: op.Always, Recursive: true}}
+	for _, r := range slices.Backward(c.m.Apply(&op.Batch{Requests: []*op.Request{deletion}}).Replaced) {
+		_, stat, _ := r.Node()
+		journaled = append(journaled, stat.Kind)
+	}
+
+	if !slices.Equal(exported, want) || !slices.Equal(journaled, want) {
+		t.Errorf("an export has the kinds %v, and the journal %v; want %v", exported, journaled, want)
+	}
+}
+
 func TestLockOnExistingDirectory(t *testing.T) {
 	c := newOldClient(t, 8)
 	c.do(&op.Create{Path: "/orders/7", Parents: true})

@@ -34,7 +34,7 @@ func Past(h *History) error {
 			want := slices.DeleteFunc(ns.Nodes(), func(n op.Node) bool { return n.Stat.Kind == op.Ephemeral || !op.Within(n.Path, r.Path) })
 			got := versions(r.Nodes)
 			for i := range got {
-				// The journal has no record of the moment when an implicit directory becomes persistent.
+				// The journal has an implicit directory as persistent, because an undo must restore it so.
 				if ns.nodes[got[i].Path].implicit && got[i].Stat.Kind == op.Persistent {
 					got[i].Stat.Kind = op.Container
 				}

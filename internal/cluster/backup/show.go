@@ -30,7 +30,7 @@ func Show(w io.Writer, v *fsm.View, path string, replace bool) (transactions int
 		ops, size = nil, 0
 	}
 	for page, more := (&op.Subtree{Path: path}), true; more && err == nil; {
-		res := v.Read(page, super)
+		res := v.ReadForCopy(page, super)
 		if res.Err != nil {
 			return transactions, res.Err
 		}

@@ -130,7 +130,7 @@ func (t *Tree) Current(path string) (*treefile.Node, error) {
 	if !exists {
 		return nil, nil
 	}
-	res := v.Read(&op.Get{Path: path}, t.r.Auth)
+	res := v.ReadForCopy(&op.Get{Path: path}, t.r.Auth)
 	if res.Err != nil {
 		return nil, res.Err
 	}
