@@ -18,7 +18,7 @@ const (
 // so that an application's steady writes hide neither a new ACL, nor the deletion of its directory.
 type similarity struct {
 	caller, token, op, detail string
-	top                       string // first name in the path of the parent
+	top                       string // first name in the path
 	depth                     int
 }
 
@@ -46,7 +46,7 @@ func (t *routine) count(r Record) bool {
 	if op.CheckPath(r.Path) != nil { // possible if the outcome is unknown
 		r.Path = op.Root
 	}
-	top, _, _ := strings.Cut(strings.TrimPrefix(op.Parent(r.Path), "/"), "/")
+	top, _, _ := strings.Cut(strings.TrimPrefix(r.Path, "/"), "/")
 	key := similarity{cut(r.Caller), r.Token, r.Op, r.Detail, top, strings.Count(r.Path, "/")}
 	room := t.lines < maxRoutine && t.byCaller[key.caller] < maxPerCaller
 	// Without room for a line, a record joins a wider group. That bounds the number of groups.

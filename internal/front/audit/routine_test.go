@@ -29,6 +29,10 @@ func TestRoutineRecordsAreLimited(t *testing.T) {
 			maxPerCaller, `"caller":"ann","op":"omitted","path":"/","detail":"create","count":1400}`,
 		},
 		{
+			"many top-level nodes", func(n string) Record { return creation("ann", "/"+n, "ann=r") },
+			maxPerCaller, `"caller":"ann","op":"omitted","path":"/","detail":"create","count":1400}`,
+		},
+		{
 			"many callers", func(n string) Record { return creation(n, "/a/"+n, "ann=r") },
 			maxRoutine, `"caller":"others","op":"omitted","path":"/a","detail":"create","count":500}`,
 		},
