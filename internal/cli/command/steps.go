@@ -120,6 +120,7 @@ func (d *subtreeDeleter) children(ctx context.Context, dir string, paths []strin
 		return nil
 	}
 
+	first, second := paths[:len(paths)/2], paths[len(paths)/2:]
 	switch err := d.step(ctx, paths); {
 	case errors.Is(err, errGone) && len(paths) == 1:
 		return nil
@@ -127,19 +128,19 @@ func (d *subtreeDeleter) children(ctx context.Context, dir string, paths []strin
 		if paths, err = d.remaining(ctx, dir, paths); err != nil {
 			return err
 		}
+		// The later half comes first, because nodes often expire or are consumed in the order of
+		// their names. In that order, every step would collide with these deletions.
+		first, second = paths[len(paths)/2:], paths[:len(paths)/2]
 	case !errors.Is(err, errTooLarge):
 		return err
 	case len(paths) == 1:
 		return d.subtree(ctx, paths[0])
 	}
 
-	// The later half comes first, because nodes often expire or are consumed in the order of their
-	// names. In that order, every step would collide with these deletions.
-	half := len(paths) / 2
-	if err := d.children(ctx, dir, paths[half:]); err != nil {
+	if err := d.children(ctx, dir, first); err != nil {
 		return err
 	}
-	return d.children(ctx, dir, paths[:half])
+	return d.children(ctx, dir, second)
 }
 
 // remaining returns those of the children of dir that may still exist.
