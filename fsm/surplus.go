@@ -62,11 +62,30 @@ func (s *state) surplus(maxData int64, limit int) (paths []string) {
 			if !chosen[n] {
 				chosen[n] = true
 				paths = append(paths, n.Key())
+				paths = append(paths, s.emptiedBy(n)...)
 				excess -= s.leftoverBytes(n)
 			}
 		}
 	}
 	return paths
+}
+
+// emptiedBy returns the directories that only n keeps, from the bottom up. They go in the same
+// request, or a flood of deep paths would outrun the leader.
+func (s *state) emptiedBy(n *node) (paths []string) {
+	for {
+		dir, _ := s.nodes.Get(op.Parent(n.Key()))
+		ours := dir.extra().implicit || (n.isRecord() && dir.kind == op.Container)
+		if !ours || dir.children() > 1 || s.hasHistory(dir) {
+			return paths
+		}
+		paths, n = append(paths, dir.Key()), dir
+	}
+}
+
+func (s *state) hasHistory(dir *node) bool {
+	_, ok := s.nodes.Get(locknode.HistoryDir + dir.Key())
+	return ok
 }
 
 // sampleLeftovers returns up to count leftovers that aren't in use, oldest first, and estimates the
@@ -117,7 +136,7 @@ func (s *state) leastWorth(leftovers []*node) (all []rated) {
 			continue
 		}
 		// A directory stays as long as the history of the locks below it, and then goes first.
-		if _, ok := s.nodes.Get(locknode.HistoryDir + n.Key()); !ok {
+		if !s.hasHistory(n) {
 			all = append(all, rated{n, -1})
 		}
 	}

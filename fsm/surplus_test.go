@@ -98,3 +98,19 @@ func TestSurplusLeavesNoGap(t *testing.T) {
 	c.expect("", records[0])
 	c.expect("ttl", records[len(records)-history.children()+1:]...)
 }
+
+// The leader waits a tick between two rounds, so a round for each level would fall behind a flood.
+func TestDeepPathsGoInFewRounds(t *testing.T) {
+	const maxData, perRound = 1 << 20, 10
+	c := newOldClient(t, 8)
+	for n := range 1000 {
+		c.hold(fmt.Sprintf("/orders/%d/a/b/c/lock", n), time.Millisecond)
+		if n%perRound == 0 {
+			c.do(&op.Reap{Paths: append(c.m.Due(0, 1000), c.m.surplus(maxData, 1000)...)})
+		}
+
+		if size := c.m.Size(); size > maxData/2 {
+			t.Fatalf("after %d locks, the state has %d bytes; want under half of %d", n, size, maxData)
+		}
+	}
+}

@@ -31,3 +31,21 @@ func TestReaperKeepsUp(t *testing.T) {
 		t.Errorf("the expired nodes pile up; their numbers after each tick are %v", left)
 	}
 }
+
+// TestReaperWithLittleRoom: fewer nodes than one request deletes would fill max-data.
+func TestReaperWithLittleRoom(t *testing.T) {
+	c := &cluster{t: t}
+	c.found(1, Config{MaxData: 100_000})
+
+	for tick := range 2 * reapEvery {
+		txn := new(op.Txn)
+		for n := range 40 {
+			txn.Then = append(txn.Then, &op.Create{Path: fmt.Sprint("/", tick, "-", n), Kind: op.TTL, TTL: time.Millisecond})
+		}
+		if res := c.do(1, txn); res.Err != nil {
+			t.Fatalf("the write in tick %d has failed: %v", tick, res.Err)
+		}
+		c.pass(10 * time.Millisecond)
+		c.tick()
+	}
+}
