@@ -162,6 +162,10 @@ func (d *subtreeDeleter) remaining(ctx context.Context, dir string, paths []stri
 
 // step deletes subtrees in one transaction.
 func (d *subtreeDeleter) step(ctx context.Context, paths []string) error {
+	if paths[0] == d.root {
+		return d.deleteRoot(ctx)
+	}
+
 	t := &spec.Txn{}
 	if d.cond != (spec.If{}) {
 		t.Checks = []spec.Operation{&spec.CheckOp{Target: spec.Target{Path: spec.Path(d.root)}, If: d.cond}}
@@ -184,4 +188,15 @@ func (d *subtreeDeleter) step(ctx context.Context, paths []string) error {
 		d.a.Progress("deleting %s: %d of %d nodes", d.root, d.deleted, max(d.deleted, d.nodes))
 	}
 	return nil
+}
+
+// deleteRoot is the last step. It is no transaction, because the audit log leaves out those that
+// delete a single node.
+func (d *subtreeDeleter) deleteRoot(ctx context.Context) error {
+	in := &spec.NodeDeletion{NodePath: spec.NodePath{Path: d.root}, IfVersion: d.cond.IfVersion, Recursive: true}
+	res, _, err := AskToDelete(ctx, d.a, spec.DeleteNode, in, WriteOptions{Fence: d.fence, IfMatch: d.cond.IfMatch})
+	if err == nil {
+		d.deleted += res.Deleted
+	}
+	return err
 }
