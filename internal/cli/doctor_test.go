@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"fmt"
 	"io"
 	"net/http/httptest"
 	"os"
@@ -186,6 +187,14 @@ var doctorDrills = map[string]struct {
 		d.finds(3, "critical [memory]\nmost of the data is in /queues/jobs/items; if it is a backlog, start its workers")
 		d.shows(d.shell("coord status"), "start its workers")
 		d.must("coord queues rm jobs")
+		time.Sleep(time.Minute)
+
+		for key := range 3000 { // the last ones may be refused
+			d.nodes[0].request("PUT", "/v1/nodes/keyed", "", "Idempotency-Key", fmt.Sprint(key))
+		}
+		time.Sleep(time.Second)
+		d.shows(d.shell("coord doctor"), "[memory]\nthe responses that are stored for retries…key_window")
+		d.must("coord limits key_window=1s")
 		time.Sleep(time.Minute)
 	}},
 	"retries": {1, nil, func(d *drill) {

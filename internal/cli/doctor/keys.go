@@ -18,12 +18,14 @@ func retryLimits(c *Cluster) (all []health.Finding) {
 	m := c.newest()
 	report := func(severity string, u room.ClientUse, problem string) {
 		who := cmp.Or(u.Client, "a client")
+		advice := "send the keys in a lease that is replaced often"
 		if u.Session != 0 {
+			advice = "let the program replace that session more often"
 			who = fmt.Sprintf("the session %s of %s", u.Session, who)
 		}
 
 		f := finding(severity, who+" "+problem,
-			step("raise the limit with coord limits, or send the keys in a lease that is replaced often; see "+
+			step(advice+", or raise the limit with coord limits if max-data has room; see "+
 				manual.Ref("docs/retries.md#how-many-writes-a-second")))
 		if m.Restricted {
 			f.Steps = append(f.Steps, askAdministrator)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/internal/protocol/room"
 )
 
 const (
@@ -65,6 +66,8 @@ func memory(c *Cluster) []health.Finding {
 	find := step("find a backlog whose workers you can start, or data that you can delete", "coord", "ls", "/")
 	if path := c.newest().Largest; path != "" {
 		find = step("most of the data is in "+path+"; if it is a backlog, start its workers; otherwise delete what isn't needed", "coord", "ls", path)
+	} else if kept := c.newest().Retries.Bytes.Used; kept > s.MemoryUsed/20 {
+		find = step("the responses that are stored for retries take up to "+size(kept)+" for a client; "+room.ExpireResponses, "coord", "limits")
 	}
 	describe := func(f *health.Finding) {
 		f.Severity = health.CriticalIf(urgent || f.Severity == condition.Critical)

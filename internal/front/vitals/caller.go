@@ -81,6 +81,10 @@ func (c caller) busyLocks() (all []health.BusyLock) {
 
 // largest returns the deepest subtree below the root that has more than half of the data, or "".
 func (c caller) largest() (path string) {
+	if kind := c.view.Largest(c.auth).Kind; kind == room.Responses || kind == room.Sessions {
+		return ""
+	}
+
 	size := func(path string) int64 {
 		u, _ := c.view.Usage(path)
 		return u.Bytes + u.Nodes*nodeBytes
