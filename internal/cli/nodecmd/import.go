@@ -101,7 +101,34 @@ func (o *importFlags) run(ctx context.Context, a *command.Invocation, args []str
 	if err != nil {
 		return err
 	}
-	return o.apply(ctx, a, root, plan)
+	if err := o.apply(ctx, a, root, plan); err != nil || o.dryRun {
+		return err
+	}
+
+	if err := keepDirectories(ctx, a, plan.Containers); err != nil {
+		warn(a, "the file is applied, but a directory that a lock has created may be deleted when it is empty: %v", err)
+	}
+	return nil
+}
+
+// keepDirectories makes those of the containers persistent that a lock has created as its parents.
+// A client can't tell them from the others, which stay as they are.
+func keepDirectories(ctx context.Context, a *command.Invocation, containers []string) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(64)
+	for _, path := range containers {
+		g.Go(func() error {
+			ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+			defer cancel()
+
+			_, err := a.Client.Conn().Do(ctx, &op.Create{Path: path, Parents: true})
+			if errors.Is(err, &op.Error{Code: op.NodeExists}) {
+				return nil
+			}
+			return err
+		})
+	}
+	return g.Wait()
 }
 
 // apply shows a plan, asks, and applies it.

@@ -19,6 +19,10 @@ type Plan struct {
 	Notes    []string // differences that remain
 	Warnings []string // what can harm an application
 
+	// Containers are listed in the file as directories, and may be the parents of a lock. An attempt
+	// to create such a parent outside of a transaction makes it persistent.
+	Containers []string
+
 	root   string
 	limits op.Limits
 	mode   Mode
@@ -162,9 +166,15 @@ func (p *Plan) compare(old *Node, e *entry) error {
 	}
 	c := Change{old.Path, old, e.applied(*old, p.mode == Prune), e.line}
 	kind := *cmp.Or(e.kind, new(op.Persistent))
+	exception := ""
+	if kind == op.Persistent && old.Stat.Kind == op.Container && old.Data == nil {
+		p.Containers = append(p.Containers, c.Path)
+		exception = ", unless a lock has created it as its parent"
+	}
+
 	if (e.kind != nil || p.mode == Prune) && (kind != old.Stat.Kind || e.ttl != old.Stat.TTL) {
-		p.Notes = append(p.Notes, fmt.Sprintf("%s keeps its kind %s; for %s, delete it first",
-			c.Path, kindText(old.Stat.Kind, old.Stat.TTL), kindText(kind, e.ttl)))
+		p.Notes = append(p.Notes, fmt.Sprintf("%s keeps its kind %s%s; for %s, delete it first",
+			c.Path, kindText(old.Stat.Kind, old.Stat.TTL), exception, kindText(kind, e.ttl)))
 	}
 	c.New.NextSequence = max(old.NextSequence, e.nextSequence)
 	if !c.Empty() {
