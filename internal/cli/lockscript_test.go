@@ -49,6 +49,7 @@ func TestNextLockOfScript(t *testing.T) {
 	t.Setenv("COORD_TIMEOUT", slowest.String())
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	t.Setenv("COORD_TOKEN", "")
+	t.Setenv("TMPDIR", t.TempDir())
 
 	for i, c := range []struct {
 		name    string
@@ -110,9 +111,20 @@ func TestNextLockOfScript(t *testing.T) {
 			s.release(a, "--token", s.acquire(a, "--limit", "2"))
 			s.loseSession()
 		}},
-		{name: "history deleted", refusal: "may have been lost", before: func(s lockScript, a, _ string) {
+		{name: "released, and the history gone", before: func(s lockScript, a, _ string) {
 			s.acquire(a)
 			s.release(a)
+			s.must("rm", "-R", "/history/locks/"+a)
+		}},
+		{name: "released without a temporary directory", before: func(s lockScript, a, _ string) {
+			s.Setenv("TMPDIR", os.DevNull)
+			s.acquire(a)
+			s.release(a)
+		}},
+		{name: "one slot lost, and the history gone", refusal: "may have been lost", before: func(s lockScript, a, _ string) {
+			s.acquire(a, "--limit", "2")
+			s.release(a, "--token", s.acquire(a, "--limit", "2"))
+			s.loseSession()
 			s.must("rm", "-R", "/history/locks/"+a)
 		}},
 		{name: "released, and the token unset", before: func(s lockScript, a, _ string) {
@@ -149,4 +161,31 @@ func TestNextLockOfScript(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestImportKeepsParentsOfLock(t *testing.T) {
+	t.Setenv("COORD_ENDPOINTS", startMember(t))
+	s := lockScript{t}
+	s.must("locks", "acquire", "/app/listed/other/lock")
+	s.must("create", "/app/box", "--container")
+
+	importFile := func(flag string) {
+		if r := execute(t.Context(), "listed: null\nbox: null\n", "import", "/app", "-", flag); r.code != 0 {
+			t.Fatalf("the import has failed: %s", r.show())
+		}
+	}
+	expect := func(kind string, paths ...string) {
+		for _, path := range paths {
+			if got := s.must("stat", path, "-o", "json"); !strings.Contains(got, kind) {
+				t.Errorf("the stat of %s is %s; want the kind %s", path, got, kind)
+			}
+		}
+	}
+
+	importFile("--dry-run")
+	expect("container", "/app/listed")
+
+	importFile("--yes")
+	expect("persistent", "/app", "/app/listed")
+	expect("container", "/app/listed/other", "/app/box")
 }

@@ -308,10 +308,10 @@ can share it, and it ends when the last one is released.
 COORD_SESSION and COORD_SESSION_SECRET. COORD_LOCK_SESSION marks a session that was made for a lock, and
 COORD_SESSION_LOCKS lists its locks. A further lock has the ttl of that session, so leave out --ttl.
 
-Once that session has ended, the next lock gets a new one if the histories of its locks show that all were released.
-Otherwise the command fails, so that the script doesn't go on without a lock. A history has only the last 64 holders,
-for a week, or less if the cluster has very many lock names. To get a new session without this check,
-unset COORD_SESSION after the last release.
+Once that session has ended, the next lock gets a new one if all its locks are known to have been released. Otherwise
+the command fails, so that the script doesn't go on without a lock. A release is known while the lock's history has it.
+coord locks release also marks at least your last 1,000 releases with empty files in $TMPDIR/coord-locks-UID. To get a
+new session without this check, unset COORD_SESSION after the last release.
 
 Exit code 3: the session has ended. Exit code 4: the lock is held.`,
 		Example: `  granted=$(coord locks acquire nightly --ttl 10m -o raw) || exit
@@ -406,9 +406,15 @@ func releaseLock(g *command.Globals) *cobra.Command {
 				return err
 			}
 			in.Name = args[0]
-			_, answer, err := coord.Ask(ctx, a.Client, spec.ReleaseLock, &in, withKey(w))
+			released, answer, err := coord.Ask(ctx, a.Client, spec.ReleaseLock, &in, withKey(w))
 			if err != nil {
 				return lockHeld(command.Failed(err, "release lock %q", args[0]), args[0])
+			}
+
+			if w.Session == os.Getenv("COORD_LOCK_SESSION") {
+				// A message would make cron send mail for each run on a read-only file system. If
+				// the mark is ever missed, the next acquire says so.
+				_ = addReleaseMark(w.Secret, command.Decimal(released.Token))
 			}
 			if a.Output == "json" {
 				a.Out.JSON(answer.Body)

@@ -18,12 +18,13 @@ import (
 // the script's environment. The next lock may get a new session only if no lock was lost with the
 // old one: otherwise the script's keep-alives would succeed again, and it would go on without that
 // lock. The cluster keeps nothing of an ended session, and coord locks release can't change the
-// environment. So the environment lists the locks, and their histories say how they ended.
+// environment. So the environment lists the locks, and release marks or their histories say how
+// they ended.
 
 // scriptLock is a lock that the script has acquired.
 type scriptLock struct {
 	name, token string
-	ended       string // by the history; "" if that doesn't show the end of this grant
+	ended       string // as in the history; "" if that is unknown
 }
 
 // scriptLocks returns the locks that the environment lists. There is at least one, whose name is
@@ -50,6 +51,11 @@ func unreleasedLocks(ctx context.Context, a *command.Invocation, session string)
 		if l.name == "" {
 			continue
 		}
+		if hasReleaseMark(command.SessionSecret(), l.token) {
+			locks[i].ended = lock.Released
+			continue
+		}
+
 		state, _, err := coord.Ask(ctx, a.Client, spec.ReadLock, &spec.LockName{Name: l.name})
 		if err != nil {
 			continue
@@ -92,7 +98,8 @@ func endedWith(err error, session string, l scriptLock) error {
 	case l.name == "":
 		e.Why += "without COORD_SESSION_LOCKS, it isn't known whether its lock was released"
 	case l.ended == "":
-		e.Why += fmt.Sprintf("its lock %q may have been lost: the lock's history shows no release", l.name)
+		e.Why += fmt.Sprintf("its lock %q may have been lost: neither the lock's history nor %s shows a release",
+			l.name, markDirectory())
 	default:
 		e.Why += fmt.Sprintf("its lock %q was lost (%s)", l.name, l.ended)
 	}
