@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -153,23 +152,19 @@ func TestDeletionWithKeysUsedUp(t *testing.T) {
 	})
 }
 
-// TestDeletionInStepsIsAudited also checks the order, which says what an interruption leaves.
-func TestDeletionInStepsIsAudited(t *testing.T) {
-	var log bytes.Buffer
-	configure := func(_ *drill, n *drillNode) { n.front.Audit = &log }
-	runDrill(t, 1, configure, func(d *drill) {
+// TestDeletionInStepsHasOneUndo also checks the order, which says what an interruption leaves.
+func TestDeletionInStepsHasOneUndo(t *testing.T) {
+	runDrill(t, 1, func(_ *drill, n *drillNode) { n.cfg.JournalBytes = 4 << 20 }, func(d *drill) {
 		d.createEach("/a/%04d", 200)
 		d.must("coord limits changed_nodes=100 txn_ops=100 ephemerals=100")
 
 		status := func(name string) int { return d.nodes[0].request("GET", "/v1/nodes/a/"+name, "").Code }
 		d.cleanUp("rm -R /a", func() {
 			if status("0000") == http.StatusOK && status("0199") != http.StatusOK {
-				t.Error("the last child was deleted before the first")
+				d.Error("the last child was deleted before the first")
 			}
 		})
-	})
 
-	if !regexp.MustCompile(`"delete_recursive","path":"/a",.*"result":"ok"`).Match(log.Bytes()) {
-		t.Errorf("the log lacks the deletion of /a:\n%s", &log)
-	}
+		d.shows(d.shell("coord history /a -R"), "to bring back 201 nodes")
+	})
 }

@@ -160,12 +160,9 @@ func (d *subtreeDeleter) remaining(ctx context.Context, dir string, paths []stri
 	return left, nil
 }
 
-// step deletes subtrees in one transaction.
+// step deletes subtrees in one transaction. Even the root needs one: coord history would take a
+// plain recursive delete for the whole deletion, and offer to undo only that.
 func (d *subtreeDeleter) step(ctx context.Context, paths []string) error {
-	if paths[0] == d.root {
-		return d.deleteRoot(ctx)
-	}
-
 	t := &spec.Txn{}
 	if d.cond != (spec.If{}) {
 		t.Checks = []spec.Operation{&spec.CheckOp{Target: spec.Target{Path: spec.Path(d.root)}, If: d.cond}}
@@ -188,15 +185,4 @@ func (d *subtreeDeleter) step(ctx context.Context, paths []string) error {
 		d.a.Progress("deleting %s: %d of %d nodes", d.root, d.deleted, max(d.deleted, d.nodes))
 	}
 	return nil
-}
-
-// deleteRoot is the last step. It is no transaction, because the audit log leaves out those that
-// delete a single node.
-func (d *subtreeDeleter) deleteRoot(ctx context.Context) error {
-	in := &spec.NodeDeletion{NodePath: spec.NodePath{Path: d.root}, IfVersion: d.cond.IfVersion, Recursive: true}
-	res, _, err := AskToDelete(ctx, d.a, spec.DeleteNode, in, WriteOptions{Fence: d.fence, IfMatch: d.cond.IfMatch})
-	if err == nil {
-		d.deleted += res.Deleted
-	}
-	return err
 }
