@@ -24,6 +24,7 @@ type memory struct {
 	limit  int64           // the lowest value; 0 for no limit
 	lowest uint64          // the member with the lowest value
 	raised *condition.Kind // by the last report; may be nil
+	below  int             // ticks for which the state has been just below the warning
 
 	use          MemoryUse
 	borrowed     int64  // see SetBorrowed
@@ -118,10 +119,19 @@ func (m *memory) fullness() *condition.Kind { return condition.OfMemory(m.c.mach
 
 func (m *memory) full() bool { return m.fullness() == condition.MemoryFull }
 
+// settleTicks is how long the warning lasts while the state is just below its threshold: a minute
+// by default. Past holders come and go in batches, and would otherwise log it every second.
+const settleTicks = 60 * memoryTicks
+
 // report warns operators before writes are refused, and when they are.
 func (m *memory) report() {
 	was, is := m.raised, m.fullness()
-	m.raised = is
+	if was == condition.MemoryNearlyFull && is == nil && m.c.machine.Size() > m.limit/4*3 && m.below < settleTicks {
+		m.below++
+		return
+	}
+
+	m.raised, m.below = is, 0
 	if is == was {
 		return
 	}

@@ -109,3 +109,25 @@ func TestUpgradeDoesNotFill(t *testing.T) {
 		t.Errorf("after deletions, a write got %v in state version %d; want success in the new one", err, core.machine.Level())
 	}
 }
+
+// TestMemoryWarningDoesNotFlap: steady use moves the size back and forth across the threshold.
+func TestMemoryWarningDoesNotFlap(t *testing.T) {
+	c := &cluster{t: t}
+	c.found(1, Config{MaxData: 1_000_000})
+	expect := func(size, ticks int, want *condition.Kind) {
+		t.Helper()
+		c.do(1, &op.Create{Path: "/a", Data: make([]byte, size), Replace: true})
+		c.ticks(ticks)
+		if got := c.cores[1].memory.raised; got != want {
+			t.Errorf("%d ticks after a write of %d bytes, the condition is %v, want %v", ticks, size, got, want)
+		}
+	}
+
+	expect(770_000, 1, nil)
+	expect(810_000, 1, condition.MemoryNearlyFull)
+	expect(770_000, 100, condition.MemoryNearlyFull)
+	expect(770_000, settleTicks, nil)
+
+	expect(810_000, 1, condition.MemoryNearlyFull)
+	expect(600_000, 1, nil)
+}
