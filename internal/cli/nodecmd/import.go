@@ -106,7 +106,7 @@ func (o *importFlags) run(ctx context.Context, a *command.Invocation, args []str
 	}
 
 	if err := keepDirectories(ctx, a, plan.Containers); err != nil {
-		warn(a, "the file is applied, but a directory that a lock has created may be deleted when it is empty: %v", err)
+		a.Note("the containers that the file lists couldn't be made persistent, so they may be deleted when empty: %v", err)
 	}
 	return nil
 }

@@ -76,6 +76,10 @@ func (f *File) Plan(root string, src Source, limits op.Limits, mode Mode) (*Plan
 			return nil, err
 		}
 	}
+	if len(p.Containers) > 0 {
+		p.Notes = append(p.Notes, "the file lists containers as plain nodes: "+some(p.Containers)+
+			". An import makes the parents of a lock persistent; any other container keeps its kind")
+	}
 	if len(unknown) > 0 {
 		p.Warnings = append(p.Warnings, WarnOfUnknownSequences(some(unknown)))
 	}
@@ -166,15 +170,11 @@ func (p *Plan) compare(old *Node, e *entry) error {
 	}
 	c := Change{old.Path, old, e.applied(*old, p.mode == Prune), e.line}
 	kind := *cmp.Or(e.kind, new(op.Persistent))
-	exception := ""
 	if kind == op.Persistent && old.Stat.Kind == op.Container && old.Data == nil {
 		p.Containers = append(p.Containers, c.Path)
-		exception = ", unless a lock has created it as its parent"
-	}
-
-	if (e.kind != nil || p.mode == Prune) && (kind != old.Stat.Kind || e.ttl != old.Stat.TTL) {
-		p.Notes = append(p.Notes, fmt.Sprintf("%s keeps its kind %s%s; for %s, delete it first",
-			c.Path, kindText(old.Stat.Kind, old.Stat.TTL), exception, kindText(kind, e.ttl)))
+	} else if (e.kind != nil || p.mode == Prune) && (kind != old.Stat.Kind || e.ttl != old.Stat.TTL) {
+		p.Notes = append(p.Notes, fmt.Sprintf("%s keeps its kind %s; for %s, delete it first",
+			c.Path, kindText(old.Stat.Kind, old.Stat.TTL), kindText(kind, e.ttl)))
 	}
 	c.New.NextSequence = max(old.NextSequence, e.nextSequence)
 	if !c.Empty() {
