@@ -69,7 +69,7 @@ func listLocks(g *command.Globals) *cobra.Command {
 	c := g.WithFlags(&cobra.Command{
 		Use:   "ls",
 		Short: "List the locks",
-		Long: `List the locks that have holders or waiters: the holder, how long it has held the lock, and the number
+		Long: `List the locks in /locks that have holders or waiters: the holder, how long it has held the lock, and the number
 of waiters. If clients are deadlocked, they are listed after the table; coord locks break resolves a
 deadlock.`,
 		Example: "  coord locks ls --sort waiters\n  coord locks ls -o json",
