@@ -168,3 +168,21 @@ func TestDeletionInStepsHasOneUndo(t *testing.T) {
 		d.shows(d.shell("coord history /a -R"), "to bring back 201 nodes")
 	})
 }
+
+func TestImportKeepsParentsAfterADenial(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		d.do(&op.Create{Path: "/app/closed/box", Kind: op.Container, Parents: true})
+		readOnly := []op.ACL{{Perms: op.Read, Scheme: "world", ID: "anyone"}}
+		d.do(&op.SetACL{Path: "/app/closed", ACL: readOnly, Version: op.AnyVersion})
+
+		file := "closed/box: null\n"
+		for i := range 200 { // more than the import sends at a time
+			d.must(fmt.Sprintf("coord locks acquire /app/order-%03d/lock", i))
+			file += fmt.Sprintf("order-%03d: null\n", i)
+		}
+
+		ctx := command.WithClientOptions(d.Context(), d.dialer())
+		d.shows(execute(ctx, file, "import", "/app", "-", "--user", "eve"), "denied")
+		d.shows(d.shell("coord stat /app/order-199"), "persistent")
+	})
+}

@@ -106,7 +106,7 @@ func (o *importFlags) run(ctx context.Context, a *command.Invocation, args []str
 	}
 
 	if err := keepDirectories(ctx, a, plan.Containers); err != nil {
-		a.Note("the containers that the file lists couldn't be made persistent, so they may be deleted when empty: %v", err)
+		a.Note("some containers that the file lists couldn't be made persistent, so they may be deleted when empty: %v", err)
 	}
 	return nil
 }
@@ -114,16 +114,23 @@ func (o *importFlags) run(ctx context.Context, a *command.Invocation, args []str
 // keepDirectories makes those of the containers persistent that a lock has created as its parents.
 // A client can't tell them from the others, which stay as they are.
 func keepDirectories(ctx context.Context, a *command.Invocation, containers []string) error {
-	g, ctx := errgroup.WithContext(ctx)
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+
+	var g errgroup.Group
 	g.SetLimit(64)
 	for _, path := range containers {
 		g.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, a.Timeout)
-			defer cancel()
-
-			_, err := a.Client.Conn().Do(ctx, &op.Create{Path: path, Parents: true})
-			if errors.Is(err, &op.Error{Code: op.NodeExists}) {
+			err := within(ctx, a.Timeout, func(ctx context.Context) error {
+				_, err := a.Client.Conn().Do(ctx, &op.Create{Path: path, Parents: true})
+				return err
+			})
+			if err == nil || errors.Is(err, &op.Error{Code: op.NodeExists}) {
 				return nil
+			}
+
+			if !errors.Is(err, coord.ErrDenied) { // in an outage, each one would wait for its timeout
+				stop()
 			}
 			return err
 		})

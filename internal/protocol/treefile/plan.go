@@ -170,7 +170,7 @@ func (p *Plan) compare(old *Node, e *entry) error {
 	}
 	c := Change{old.Path, old, e.applied(*old, p.mode == Prune), e.line}
 	kind := *cmp.Or(e.kind, new(op.Persistent))
-	if kind == op.Persistent && old.Stat.Kind == op.Container && old.Data == nil {
+	if kind == op.Persistent && old.Stat.Kind == op.Container && old.Data == nil && old.OwnACL() == nil {
 		p.Containers = append(p.Containers, c.Path)
 	} else if (e.kind != nil || p.mode == Prune) && (kind != old.Stat.Kind || e.ttl != old.Stat.TTL) {
 		p.Notes = append(p.Notes, fmt.Sprintf("%s keeps its kind %s; for %s, delete it first",
