@@ -23,6 +23,8 @@ func (c *call) condition(path string, v spec.IfVersion) (op.Cond, bool) {
 		c.q.Faults.Add("version", "can't be given together with If-Match, which has it")
 	case tags != "":
 		return c.ifMatch(path, tags), true
+	case len(c.r.Header["If-Match"]) > 0 && !hasVersion && c.header("If-None-Match") == "":
+		c.q.Faults.Add("If-Match", bind.EmptyGuard)
 	}
 	return op.Cond{Version: v.Expected()}, hasVersion
 }

@@ -155,7 +155,11 @@ func (c *call) fence() []op.Op {
 // the request does.
 func (c *call) key(session op.SessionID) *op.Key {
 	s := c.header("Idempotency-Key")
-	if s == "" || !c.route.spec.Headers.HasKey() {
+	if len(c.r.Header["Idempotency-Key"]) == 0 || !c.route.spec.Headers.HasKey() {
+		return nil
+	}
+	if s == "" {
+		c.q.Faults.Add("Idempotency-Key", bind.EmptyGuard)
 		return nil
 	}
 	if len(s) > bind.MaxKeyBytes || strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {

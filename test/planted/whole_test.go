@@ -25,7 +25,7 @@ func init() {
 			{"internal/front/ws/watch.go", `c.s.frontend.Watches.GiveWith(c.who().Client, len(w.filter.Path))`, ``},
 		}, whole + "limit/watches"},
 		{"whole-key-ignored", "a write over HTTP is done again although it has an idempotency key", []edit{
-			{"api/headers.go", `if s == "" || !c.route.spec.Headers.HasKey() {`, `if s == "" || c.route.spec.Headers.HasKey() {`},
+			{"api/headers.go", `if len(c.r.Header["Idempotency-Key"]) == 0 || !c.route.spec.Headers.HasKey() {`, `if s == "" || c.route.spec.Headers.HasKey() {`},
 		}, whole + "rare/lost-responses"},
 		{"whole-loss-unnoticed", "the context of a lock goes on when the lock is broken", []edit{
 			{"coord/internal/hold/hold.go", `h.end(lost(h.ctx))`, `lost(h.ctx)`},

@@ -2,9 +2,11 @@ package command
 
 import (
 	"crypto/rand"
+	"errors"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/coord-kv/coord/api/spec"
 )
@@ -18,13 +20,30 @@ type WriteFlags struct {
 // AddTo adds the flags to c, and those for conditions if conditional is set.
 func (w *WriteFlags) AddTo(c *cobra.Command, conditional bool) {
 	f := c.Flags()
-	f.StringVar(&w.key, "idempotency-key", "", "key that makes a retry safe: the command takes effect only once")
-	f.StringVar(&w.fence, "fence", "", "write only if this fencing token is valid: LOCK=TOKEN or term:ELECTION=TOKEN")
+	GuardVar(f, &w.key, "idempotency-key", "key that makes a retry safe: the command takes effect only once")
+	GuardVar(f, &w.fence, "fence", "write only if this fencing token is valid: LOCK=TOKEN or term:ELECTION=TOKEN")
 	if conditional {
 		f.Int32Var(&w.version, "if-version", 0, "write only if the node's data has this version")
-		f.StringVar(&w.match, "if-match", "", "write only if the node has this ETag")
+		GuardVar(f, &w.match, "if-match", "write only if the node has this ETag")
 		Exclusive(c, "if-version", "if-match")
 	}
+}
+
+// GuardVar adds a flag that guards a write. It refuses an empty value, which usually comes from a
+// variable that a failed step has left unset.
+func GuardVar(f *pflag.FlagSet, p *string, name, help string) { f.Var((*guardFlag)(p), name, help) }
+
+type guardFlag string
+
+func (g *guardFlag) String() string { return string(*g) }
+func (g *guardFlag) Type() string   { return "string" }
+
+func (g *guardFlag) Set(s string) error {
+	if strings.Trim(s, "\" \t\r\n") == "" {
+		return errors.New("an empty value can't guard the write; give a value, or leave out the flag")
+	}
+	*g = guardFlag(s)
+	return nil
 }
 
 // WriteOptions returns the headers of the write. It chooses an idempotency key if there is none.

@@ -58,7 +58,7 @@ from standard input.`,
 		}),
 	}
 	command.ParamFlags(c, &in)
-	c.Flags().StringVar(&key, "idempotency-key", "", "key that makes a retry safe: the item is added only once")
+	command.GuardVar(c.Flags(), &key, "idempotency-key", "key that makes a retry safe: the item is added only once")
 	c.SetFlagErrorFunc(command.ValueFlagError)
 	return g.WithFlags(c)
 }

@@ -99,6 +99,8 @@ func (c *jsonCodec) frame(id uint64, verb string, o *bind.Object) any {
 		return nil
 	case x.Verb().Reads():
 		return &frame.Read{ID: id, Options: o.ReadOptions(), Op: x}
+	case !o.Has("seq"):
+		o.RefuseEmptyGuard("key")
 	}
 	return &frame.Write{
 		ID: id, Seq: uint64(o.Number("seq", 1, 1<<53-1, 0)), Ack: uint64(o.Number("ack", 0, 1<<53-1, 0)), Key: o.Text("key"),

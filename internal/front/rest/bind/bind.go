@@ -82,6 +82,10 @@ func Fill(in any, fields []spec.Field, p Source) {
 		case *bool:
 			*ptr = p.Flag(f.Name)
 		case *op.Zxid:
+			// In JSON, these fields are tokens. An empty one would let a release end any grant.
+			if o, ok := p.(*Object); ok && !f.Required && !f.Only("ws") {
+				o.RefuseEmptyGuard(f.Name)
+			}
 			*ptr = p.Zxid(f.Name)
 		case **op.Zxid:
 			*ptr = new(p.Zxid(f.Name))

@@ -62,6 +62,7 @@ func IsOperation(verb string) bool { return operationTypes[verb] != nil }
 func (o *Object) Operation(verb string) spec.Operation {
 	t := operationTypes[verb]
 	in := reflect.New(t.Type).Interface()
+	o.refuseEmptyETag()
 	Fill(in, t.fields, o)
 	Check(in, o)
 	return in.(spec.Operation)
