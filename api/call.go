@@ -547,7 +547,8 @@ func (c *call) propose(session op.SessionID, o op.Op) (*op.Result, error) {
 	c.setKeyed(key)
 	ctx, cancel := c.withTimeout()
 	defer cancel()
-	res := c.submit(ctx, &op.Request{Session: session, Key: key, Op: handler.Fenced(checks, o)})
+	fenced := handler.Fenced(checks, o)
+	res := handler.ExplainExpiry(fenced, c.submit(ctx, &op.Request{Session: session, Key: key, Op: fenced}))
 	if res.Err != nil {
 		return nil, problem.Located(c.withCurrent(res), o, len(checks))
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/acltext"
 	"github.com/coord-kv/coord/internal/protocol/encode"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -128,17 +129,22 @@ func (c *call) putNode(in *spec.NodeWrite) error {
 		return c.put(&op.Set{Path: in.Path, Data: c.data(), If: cond})
 	}
 	o := c.newCreate(in.Path, &in.Creation)
-	o.Replace = !only && ((o.Kind == op.Persistent && o.ACL == nil) || c.isAlready(o))
-	err := c.put(o)
-	if !only && !o.Replace {
-		return errcode.Explain(err, op.NodeExists,
-			"%s exists with another kind, time to live or access control list, and PUT changes only its data", c.arg)
+	if only || (o.Kind == op.Persistent && o.ACL == nil) {
+		o.Replace = !only
+		return c.put(o)
 	}
-	return err
+
+	// If the node differs, PUT must not just set its data: that could stay for ever, or be readable
+	// for everybody.
+	if c.s.guard.StateVersion() >= stateversion.CreateMatch {
+		o.Replace, o.Match = true, op.MatchGiven
+	} else {
+		o.Replace = c.isAlready(o)
+	}
+	return errcode.Explain(c.put(o), op.NodeExists, "%s%s, time to live or access control list", c.arg, errcode.OtherKind)
 }
 
-// isAlready reports whether the node exists as o would create it, apart from its data. If it differs, PUT must not just set the
-// data: data for a few users could be stored where everybody can read it.
+// isAlready checks op.MatchGiven by a read, after which another client can still change the node.
 func (c *call) isAlready(o *op.Create) bool {
 	owner := op.SessionID(0)
 	if o.Kind == op.Ephemeral {

@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -37,6 +38,8 @@ func (s *state) checkCond(path string, n *node, c op.Cond, auth []op.Identity) *
 	case c.Absent:
 		code = op.NodeExists
 	case c.Version != op.AnyVersion && c.Version != n.version, c.Mzxid != 0 && n.mzxid > c.Mzxid:
+	case c.Version != op.AnyVersion && n.mzxid < c.Mzxid && s.stateVersion >= stateversion.ExactETags:
+		// The ETag is of another node, or of a history that a restore has lost.
 	default:
 		return nil
 	}

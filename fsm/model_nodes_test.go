@@ -121,6 +121,9 @@ func (m *model) condition(path string, c op.Cond, auth []op.Identity) *op.Error 
 	if (c.Version != -1 && c.Version != n.version) || (c.Mzxid != 0 && n.mzxid > c.Mzxid) {
 		code = op.BadVersion
 	}
+	if m.stateVersion >= 8 && c.Version != -1 && n.mzxid < c.Mzxid {
+		code = op.BadVersion
+	}
 	if c.Absent {
 		code = op.NodeExists
 	}

@@ -322,7 +322,10 @@ func (x *Create) append(b []byte) []byte {
 	b = appendMillis(b, x.TTL)
 	b = AppendACL(b, x.ACL)
 	b = wire.Bool(b, x.Parents)
-	return wire.Bool(b, x.Replace)
+	if !x.Replace {
+		return append(b, 0)
+	}
+	return append(b, 1+byte(x.Match))
 }
 
 func (x *Create) decode(d *decoder) {
@@ -332,7 +335,10 @@ func (x *Create) decode(d *decoder) {
 	x.Sequence = d.Bool()
 	x.TTL = d.millis()
 	x.ACL = DecodeACL(&d.Reader)
-	x.Parents, x.Replace = d.Bool(), d.Bool()
+	x.Parents = d.Bool()
+
+	replace := d.small(2+uint8(MatchGiven), "replace")
+	x.Replace, x.Match = replace > 0, Match(max(replace, 1)-1)
 }
 
 func (x *Set) append(b []byte) []byte {

@@ -79,6 +79,10 @@ func draw(t *rapid.T, x Op) {
 	switch x := x.(type) {
 	case *Create:
 		*x = value[Create](t)
+		x.Match %= MatchGiven + 1
+		if !x.Replace {
+			x.Match = 0
+		}
 	case *Set:
 		*x = value[Set](t)
 	case *Delete:

@@ -118,7 +118,7 @@ const AnyVersion int32 = -1
 // Cond is a condition on one node. The condition that always holds is Always, not the zero value.
 type Cond struct {
 	Version int32 // the data version that the node must have, or AnyVersion
-	Mzxid   Zxid  // if not 0, the node's Mzxid must be this one: the node wasn't changed or recreated
+	Mzxid   Zxid  // if not 0, the node's Mzxid must be this one; with AnyVersion, it may also be lower
 	Absent  bool  // the node must not exist; only in a Check
 }
 
@@ -136,7 +136,18 @@ type Create struct {
 	ACL      []ACL         // nil means OpenACL
 	Parents  bool          // create missing parents as persistent nodes with OpenACL and no data
 	Replace  bool          // if the node exists, set its data instead; not with Sequence
+	Match    Match         // with Replace: which nodes may be set; another one gives node_exists
 }
+
+// Match says what a Create with Replace requires of an existing node. The zero value requires
+// nothing, and the others need state version 8.
+type Match uint8
+
+// The requirements.
+const (
+	MatchExpiring Match = 1 // it is a TTL node or an ephemeral node
+	MatchGiven    Match = 2 // it has the ACL unless that is nil, and the kind, TTL and owner unless Kind is Persistent
+)
 
 // Lingering reports whether the new ephemeral node can outlive its session. If the session expires, is killed or is
 // taken over, the node becomes a TTL node, which counts as changed at that moment. If the owner closes the session, the

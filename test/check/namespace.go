@@ -156,7 +156,7 @@ func (n *Namespace) write(r *op.Request, o op.Op) op.Result {
 		}
 		return res
 	case *op.Delete:
-		if at := n.nodes[x.Path]; n.owns(r, x.Path) && r.Claim != 0 && at.claim != r.Claim && at.meets(x.If) == op.OK {
+		if at := n.nodes[x.Path]; n.owns(r, x.Path) && r.Claim != 0 && at.claim != r.Claim && n.meets(at, x.If) == op.OK {
 			return no(op.Superseded)
 		}
 		return n.delete(x)
@@ -249,7 +249,7 @@ func (n *Namespace) create(session op.SessionID, x *op.Create) op.Result {
 	case slash < 0 || strings.IndexByte(x.Path, 0) >= 0:
 		return no(op.BadPath)
 	}
-	if _, ok := n.nodes[x.Path]; ok && x.Replace {
+	if at, ok := n.nodes[x.Path]; ok && x.Replace && at.matches(x, session) {
 		keeps := !n.byRecipe(session, x) || !x.Parents || len(x.Data) > 0
 		res := n.set(&op.Set{Path: x.Path, Data: x.Data, If: op.Always}, keeps)
 		res.Path = x.Path
@@ -371,7 +371,7 @@ func (n *Namespace) set(x *op.Set, keeps bool) op.Result {
 	if !ok {
 		return no(op.NoNode)
 	}
-	if code := at.meets(x.If); code != op.OK {
+	if code := n.meets(at, x.If); code != op.OK {
 		return no(code)
 	}
 	if keeps {
@@ -435,12 +435,25 @@ func (n *Namespace) raiseSequence(x *op.RaiseSequence) op.Result {
 	return op.Result{}
 }
 
+// matches reports whether x may set an existing node. The model has no ACLs.
+func (at node) matches(x *op.Create, session op.SessionID) bool {
+	switch {
+	case x.Match == op.MatchExpiring:
+		return at.kind == op.TTL || at.kind == op.Ephemeral
+	case x.Match == op.MatchGiven && x.Kind != op.Persistent:
+		return at.kind == x.Kind && at.ttl == x.TTL && (at.kind != op.Ephemeral || at.owner == session)
+	}
+	return true
+}
+
 // meets returns the error code if an existing node doesn't meet the condition.
-func (at node) meets(c op.Cond) op.Code {
+func (n *Namespace) meets(at node, c op.Cond) op.Code {
 	switch {
 	case c.Absent:
 		return op.NodeExists
 	case c.Version != op.AnyVersion && c.Version != at.version, c.Mzxid != 0 && at.mzxid > c.Mzxid:
+		return op.BadVersion
+	case n.stateVersion >= 8 && c.Version != op.AnyVersion && at.mzxid < c.Mzxid:
 		return op.BadVersion
 	}
 	return op.OK
@@ -459,7 +472,7 @@ func (n *Namespace) delete(x *op.Delete) op.Result {
 	if n.missing(x.Path[:max(slash, 1)]) || !ok {
 		return no(op.NoNode)
 	}
-	if code := at.meets(x.If); code != op.OK {
+	if code := n.meets(at, x.If); code != op.OK {
 		return no(code)
 	}
 	if len(at.children) > 0 && !x.Recursive {

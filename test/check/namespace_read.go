@@ -69,7 +69,7 @@ func (n *Namespace) check(x *op.Check) op.Result {
 	case n.badPath(x.Path):
 		code = op.BadPath
 	case ok:
-		code = at.meets(x.If)
+		code = n.meets(at, x.If)
 	case !x.If.Absent:
 		code = op.NoNode
 	}

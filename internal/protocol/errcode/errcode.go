@@ -48,8 +48,12 @@ func Of(c op.Code) Info {
 // QueueFull begins the detail of a quota_exceeded error whose cause is a limit of the queue at the error's path.
 const QueueFull = "the queue is full"
 
-// For returns what an error means. That is what its code means, except for a full queue: a quota enforces the limits of a
-// queue, but users change them elsewhere.
+// OtherKind follows the path in the detail of a node_exists error, if the write would have set a
+// node of the kind that it names.
+const OtherKind = " exists with another kind"
+
+// For returns what an error means. That is what its code means, except for QueueFull and OtherKind,
+// which have other remedies.
 func For(e *op.Error) Info {
 	i := Of(e.Code)
 	if e.Code == op.QuotaExceeded && strings.HasPrefix(e.Detail, QueueFull) {
@@ -57,6 +61,11 @@ func For(e *op.Error) Info {
 			"which resets the limits that it omits."
 		i.Command = "wait for consumers, or raise --items or --bytes with coord queues limits {base}"
 		i.Go = "Try again after consumers have acknowledged items, or raise the queue's Limits with Configure."
+	}
+	if e.Code == op.NodeExists && strings.HasPrefix(e.Detail, e.Path+OtherKind) {
+		i.HTTP = "A node keeps its kind and time to live: to change them, delete it and create it again in one transaction. " +
+			"PUT with ?acl changes its access control list."
+		i.Command = "a node keeps its kind and time to live; to change them, delete it first. See what it has: coord stat {path}"
 	}
 	return i
 }

@@ -67,7 +67,20 @@ func CheckWrite(o op.Op, stateVersion uint32) *op.Error {
 	if v, found := findVerb(o, func(v op.Verb) bool { return writeVersions[v] > stateVersion }); found {
 		return op.Errorf(op.Unsupported, "%s needs state version %d: see coord upgrade", v, writeVersions[v])
 	}
+	if stateVersion < stateversion.CreateMatch && hasMatch(o) {
+		return op.Errorf(op.Unsupported, "a create with a match needs state version %d: see coord upgrade", stateversion.CreateMatch)
+	}
 	return nil
+}
+
+func hasMatch(o op.Op) bool {
+	switch x := o.(type) {
+	case *op.Create:
+		return x.Match != 0
+	case *op.Txn:
+		return slices.ContainsFunc(x.If, hasMatch) || slices.ContainsFunc(x.Then, hasMatch) || slices.ContainsFunc(x.Else, hasMatch)
+	}
+	return false
 }
 
 // findVerb returns the first verb that matches, of o or of the operations in it.
