@@ -41,8 +41,9 @@ type writing struct {
 	cond      op.Cond
 	recursive bool
 	create    op.Create // without path and data
-	fences    []op.Op
+	fences    []Token
 	key       string
+	err       error // of an invalid option
 }
 
 type watching struct {
@@ -132,9 +133,16 @@ func NamesOnly() ReadOption { return readOption(func(r *reading) { r.namesOnly =
 func Depth(levels int) ReadOption { return readOption(func(r *reading) { r.depth = int32(levels) }) }
 
 // IfMatch makes a write fail if the node's data has changed since n was read, or if the node was deleted and created
-// again.
+// again. It compares the Stat, which the nodes of a listing with NamesOnly lack. If n is nil or the zero
+// Node, the write fails with the code bad_request.
 func IfMatch(n *Node) WriteOption {
-	return writeOption(func(w *writing) { w.cond = op.Cond{Version: n.Stat.Version, Mzxid: n.Stat.Mzxid} })
+	return writeOption(func(w *writing) {
+		if n == nil || (n.Path == "" && n.Stat == Stat{}) {
+			w.err = op.Errorf(op.BadRequest, "IfMatch needs a node that was read, and this one is empty")
+			return
+		}
+		w.cond = op.Cond{Version: n.Stat.Version, Mzxid: n.Stat.Mzxid}
+	})
 }
 
 // IfVersion makes a write fail if the node's data version isn't v, as in ZooKeeper. If a node is deleted and created
@@ -147,12 +155,16 @@ func IfVersion(v int32) WriteOption {
 // leads. The state machine checks the token and executes the write in one step, so the token can't become stale in
 // between.
 func Fenced(t Token) AnyWriteOption {
-	return anyWriteOption(func(w *writing) { w.fences = append(w.fences, t.Check()) })
+	return anyWriteOption(func(w *writing) { w.fences = append(w.fences, t) })
 }
 
-// IdempotencyKey identifies a request, so that it takes effect at most once, even if it is sent several times or by
-// several processes. A retry with the same key gets the first response. Use a new key, such as a UUID, for each request.
-// The cluster keeps responses for an hour by default, and those of a Session at most until it ends.
+// IdempotencyKey identifies a request, so that it takes effect at most once, even if it is sent
+// several times. A retry with the same key gets the first response. Use a new key, such as a UUID,
+// for each request. The cluster keeps responses for an hour by default. An empty key is no key.
+//
+// The key of a Session belongs to that session, and ends with it: in another session, the same
+// request takes effect again. To repeat a write after a restart or in another process, send it
+// through a Client with the same identity.
 //
 // The writes of a Session don't need a key. A write with a key isn't ordered with the other writes of its Session.
 func IdempotencyKey(key string) AnyWriteOption {
@@ -177,7 +189,8 @@ func Container() CreateOption { return createOption(func(w *writing) { w.create.
 func Parents() CreateOption { return createOption(func(w *writing) { w.create.Parents = true }) }
 
 // OrSet sets the data of the node if it already exists, instead of failing with ErrNodeExists. The node then keeps its
-// kind, TTL and access control list, whatever the other options are. OrSet can't be combined with Sequence.
+// kind, TTL and access control list, whatever the other options are. So a persistent node never
+// expires even with TTL; the returned Stat shows its kind. OrSet can't be combined with Sequence.
 func OrSet() CreateOption { return createOption(func(w *writing) { w.create.Replace = true }) }
 
 // WithACL sets the access control list of the node. By default, every client has all permissions.

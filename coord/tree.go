@@ -3,7 +3,9 @@ package coord
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"iter"
 	"slices"
 
@@ -184,7 +186,8 @@ func (t tree) Delete(ctx context.Context, path string, opts ...WriteOption) erro
 // effects. If f returns an error, Update returns that error.
 //
 // If the outcome of a write is unknown, Update returns the error, because another attempt could apply f twice. With a
-// Session, this happens only if ctx or the session ends.
+// Session, this happens only if ctx or the session ends. If a call with the same IdempotencyKey has
+// read another state of the node, the error is ErrKeyMismatch, and nothing changes.
 func (t tree) Update(
 	ctx context.Context, path string, f func(*Node) ([]byte, error), opts ...AnyWriteOption,
 ) (*Node, error) {
@@ -202,6 +205,9 @@ func (t tree) Update(
 			o.applyWrite(&w)
 		}
 		w.cond = op.Cond{Version: n.Stat.Version, Mzxid: n.Stat.Mzxid}
+		if w.key != "" && failures > 1 { // the conflict is stored under the last attempt's key
+			w.key = fmt.Sprintf("%x/%d", sha256.Sum256([]byte(w.key)), failures)
+		}
 		n, err = t.written(ctx, &op.Set{Path: path, Data: data, If: w.cond}, &w, data)
 		if !errors.Is(err, ErrBadVersion) {
 			return n, err
@@ -222,11 +228,14 @@ func writingOf(opts []WriteOption) *writing {
 
 // write executes one operation. If the write is Fenced, the operation runs in a transaction that checks the tokens.
 func (t tree) write(ctx context.Context, o op.Op, w *writing) (*op.Result, error) {
+	if w.err != nil {
+		return nil, w.err
+	}
 	if len(w.fences) == 0 {
 		a := t.e.do(ctx, &call{o: o, key: w.key})
 		return a.result, a.err
 	}
-	a := t.e.do(ctx, &call{o: &op.Txn{If: w.fences, Then: []op.Op{o}}, key: w.key})
+	a := t.e.do(ctx, &call{o: &op.Txn{If: checksOf(w.fences), Then: []op.Op{o}}, key: w.key})
 	if a.err != nil {
 		return nil, a.err
 	}

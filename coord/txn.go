@@ -9,12 +9,24 @@ import (
 
 // Txn collects operations that take effect together, at one zxid, or not at all. Its methods return the Txn, so that
 // calls can be chained. Commit it only once, and use it from one goroutine at a time.
+//
+// The options Fenced and IdempotencyKey of any operation apply to the whole transaction, and the last
+// key counts. With a stale token, neither branch writes: Commit fails with ErrStaleToken, unless there
+// is an Else that only reads, which is then executed.
 type Txn struct {
 	t    tree
 	txn  op.Txn
 	list *[]op.Op // txn.Then, or txn.Else after a call of Else
 	key  string
 	err  error
+
+	fences []fence // that also guard the writes after Else
+}
+
+// fence is a token, and the position of its check in op.Txn.If.
+type fence struct {
+	token Token
+	index int32
 }
 
 // Result is the result of one operation of a transaction.
@@ -42,7 +54,8 @@ func (t tree) Txn() *Txn {
 
 // Check adds the condition that the node exists. With IfMatch or IfVersion, the node must also match.
 func (x *Txn) Check(path string, opts ...WriteOption) *Txn {
-	x.txn.If = append(x.txn.If, &op.Check{Path: path, If: x.apply(opts).cond})
+	cond := x.apply(opts).cond // first, because it may add checks too
+	x.txn.If = append(x.txn.If, &op.Check{Path: path, If: cond})
 	return x
 }
 
@@ -52,10 +65,23 @@ func (x *Txn) CheckAbsent(path string) *Txn {
 	return x
 }
 
-// Fenced adds the condition that the token isn't stale.
+// Fenced adds the condition that the token isn't stale. As with any check, a stale token selects the
+// operations after Else. To guard their writes too, call Fenced after Else, or use the option Fenced.
 func (x *Txn) Fenced(t Token) *Txn {
-	x.txn.If = append(x.txn.If, t.Check())
+	if x.list == &x.txn.Else {
+		x.fenceBoth(t)
+	} else {
+		x.txn.If = append(x.txn.If, t.Check())
+	}
 	return x
+}
+
+// fenceBoth guards the writes of both branches.
+func (x *Txn) fenceBoth(t Token) {
+	if !slices.ContainsFunc(x.fences, func(f fence) bool { return f.token == t }) {
+		x.fences = append(x.fences, fence{t, int32(len(x.txn.If))})
+	}
+	x.txn.If = append(x.txn.If, t.Check())
 }
 
 // IdempotencyKey sets the idempotency key of the transaction. The function IdempotencyKey describes keys.
@@ -64,7 +90,7 @@ func (x *Txn) IdempotencyKey(key string) *Txn {
 	return x
 }
 
-// Create adds the creation of a node. The options Fenced and IdempotencyKey apply to the whole transaction.
+// Create adds the creation of a node.
 func (x *Txn) Create(path string, data []byte, opts ...CreateOption) *Txn {
 	w := writing{}
 	for _, o := range opts {
@@ -110,7 +136,12 @@ func (x *Txn) apply(opts []WriteOption) *writing {
 
 // guard applies those options of one operation that concern the whole transaction.
 func (x *Txn) guard(w *writing) {
-	x.txn.If = append(x.txn.If, w.fences...)
+	for _, t := range w.fences {
+		x.fenceBoth(t)
+	}
+	if w.err != nil {
+		x.err = w.err
+	}
 	if w.key != "" {
 		x.key = w.key
 	}
@@ -125,7 +156,21 @@ func (x *Txn) Commit(ctx context.Context) (*TxnResult, error) {
 	if x.err != nil {
 		return nil, x.err
 	}
-	a := x.t.e.do(ctx, &call{o: &x.txn, key: x.key})
+
+	// A stale token among the checks only selects Else, so an Else that writes checks it again.
+	txn := x.txn
+	var again []op.Op
+	if slices.ContainsFunc(txn.Else, func(o op.Op) bool { return !o.Verb().Reads() }) {
+		for _, f := range x.fences {
+			again = append(again, f.token.Check())
+		}
+		txn.Else = slices.Concat(again, txn.Else)
+	}
+
+	a := x.t.e.do(ctx, &call{o: &txn, key: x.key})
+	if len(again) > 0 && a.result != nil && a.result.Else {
+		x.hideFences(a.result)
+	}
 	if a.err != nil {
 		return nil, a.err
 	}
@@ -134,4 +179,20 @@ func (x *Txn) Commit(ctx context.Context) (*TxnResult, error) {
 		res.Results = append(res.Results, Result{r.Path, r.Stat, r.Data, r.Count})
 	}
 	return res, nil
+}
+
+// hideFences removes the checks that Commit has added to Else from the results and their positions.
+func (x *Txn) hideFences(res *op.Result) {
+	n := len(x.fences)
+	if res.Err == nil {
+		res.Results = res.Results[min(n, len(res.Results)):]
+		return
+	}
+
+	switch i := int(res.Err.Index) - len(x.txn.If); {
+	case i >= n:
+		res.Err.Index -= int32(n)
+	case i >= 0:
+		res.Err.Index = x.fences[i].index
+	}
 }

@@ -42,3 +42,61 @@ func TestTxnIdempotencyKey(t *testing.T) {
 		}
 	})
 }
+
+// The checks that guard Else must not show in results and positions.
+func TestTxnFencedElse(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx := w.Context()
+		held := clustertest.Must(lock.New(w.Session(), "nightly").Lock(ctx))
+		fenced := coord.Fenced(held.Token())
+		otherwise := func() *coord.Txn { return w.Client.Txn().Check("/missing").Set("/missing", nil, fenced).Else() }
+		fails := func(x *coord.Txn, want error, index int32) {
+			t.Helper()
+			_, err := x.Commit(ctx)
+			if e, _ := errors.AsType[*coord.Error](err); !errors.Is(err, want) || e.Index != index {
+				t.Errorf("Commit returns %#v; want %v at the index %d", e, want, index)
+			}
+		}
+
+		res := clustertest.Must(otherwise().Create("/a", nil, fenced).Commit(ctx))
+		if !res.Else || len(res.Results) != 1 || res.Results[0].Path != "/a" {
+			t.Errorf("Commit returns %+v; want only the result of Create", res)
+		}
+		fails(otherwise().Get("/a").Create("/a", nil), coord.ErrNodeExists, 3)
+
+		if err := held.Unlock(ctx); err != nil {
+			t.Fatal(err)
+		}
+		fails(otherwise().Delete("/a"), coord.ErrStaleToken, 1)
+
+		for name, x := range map[string]*coord.Txn{
+			"an Else that only reads": otherwise().Get("/a"),
+			"a token as a check":      w.Client.Txn().Fenced(held.Token()).Delete("/a").Else().Create("/lost", nil),
+		} {
+			if res, err := x.Commit(ctx); err != nil || !res.Else {
+				t.Errorf("with %s, Commit returns %+v, %v; want the result of Else", name, res, err)
+			}
+		}
+	})
+}
+
+func TestUpdateWithKeyAfterConflict(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx := w.Context()
+		clustertest.Must(w.Client.Create(ctx, "/a", nil))
+		add := func(n *coord.Node) ([]byte, error) {
+			if n.Stat.Version == 0 {
+				clustertest.Must(w.Client.Set(ctx, "/a", []byte("theirs")))
+			}
+			return append(n.Data, " mine"...), nil
+		}
+
+		_, first := w.Client.Update(ctx, "/a", add, coord.IdempotencyKey("k"))
+		_, second := w.Client.Update(ctx, "/a", add, coord.IdempotencyKey("k"))
+
+		got := string(clustertest.Must(w.Client.Get(ctx, "/a")).Data)
+		if first != nil || !errors.Is(second, coord.ErrKeyMismatch) || got != "theirs mine" {
+			t.Errorf("two calls of Update return %v and %v, and leave %q; want one success", first, second, got)
+		}
+	})
+}

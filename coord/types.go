@@ -157,6 +157,13 @@ func (t Token) Check() op.Op {
 	return &op.Holder{Dir: t.Dir, Token: t.Zxid, Rule: op.Rule{Shared: t.Shared, Slots: int32(t.Slots)}}
 }
 
+func checksOf(tokens []Token) (checks []op.Op) {
+	for _, t := range tokens {
+		checks = append(checks, t.Check())
+	}
+	return checks
+}
+
 // State is the state of a session as far as its client can tell. For that of a Client, see [Client.State].
 type State struct {
 	Phase Phase

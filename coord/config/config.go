@@ -187,7 +187,8 @@ func Delete(ctx context.Context, c Source, app string, keys []string, opts ...Co
 
 // Update reads a configuration, calls f to change the values, and writes them. If another client has changed the
 // configuration in the meantime, Update starts again, until ctx ends. f may therefore be called several times, and must
-// have no other effects. If f returns an error, so does Update, and nothing changes.
+// have no other effects. If f returns an error, so does Update, and nothing changes. With IfUnchanged,
+// a newer version is an error.
 func Update(
 	ctx context.Context, c Source, app string, f func(values map[string]string) error, opts ...CommitOption,
 ) (Version, error) {
@@ -196,6 +197,10 @@ func Update(
 		if err != nil {
 			return Version{}, err
 		}
+		if err := now.Meets(app, change(opts).If); err != nil {
+			return Version{}, err
+		}
+
 		values := maps.Clone(now.Values)
 		if err := f(values); err != nil {
 			return Version{}, err

@@ -160,9 +160,14 @@ func (s *Settings) plan(ctx context.Context, dir string, c *current, x Change) (
 	return append(p.all(x), version), nil
 }
 
+// Meets returns a *Conflict if the configuration of app doesn't meet a Change.If.
+func (c *Config) Meets(app string, cond *op.Cond) error {
+	return c.meets(op.Join(Dir, app), cond, false)
+}
+
 // meets checks the caller's condition. The transaction has its own condition that the configuration hasn't changed in
 // the meantime.
-func (c *current) meets(dir string, cond *op.Cond, exact bool) error {
+func (c *Config) meets(dir string, cond *op.Cond, exact bool) error {
 	if cond == nil {
 		return nil
 	}
@@ -179,7 +184,8 @@ func (c *current) meets(dir string, cond *op.Cond, exact bool) error {
 		return nil
 	case !exists:
 		e.Code = op.NoNode
-	case cond.Version != op.AnyVersion && cond.Version != now.Version, cond.Mzxid != 0 && now.Mzxid > cond.Mzxid:
+	case cond.Version != op.AnyVersion && (cond.Version != now.Version || cond.Mzxid > now.Mzxid),
+		cond.Mzxid != 0 && now.Mzxid > cond.Mzxid:
 		e.Code, e.Stat = op.BadVersion, now
 	default:
 		return nil

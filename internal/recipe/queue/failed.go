@@ -131,7 +131,7 @@ func (q *Queue) Retry(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	return q.full(ctx, q.withNodes(ctx, Limits{Items: DefaultItems, Bytes: DefaultBytes}, func() error {
+	return q.full(ctx, q.withNodes(ctx, Limits{Items: DefaultItems, Bytes: DefaultBytes}, nil, func() error {
 		_, err := q.conn.Do(ctx, &op.Txn{Then: []op.Op{
 			&op.Delete{Path: q.aside(id), If: op.Cond{Version: res.Stat.Version, Mzxid: res.Stat.Mzxid}, Recursive: true},
 			&op.Create{Path: q.item(id), Data: res.Data},

@@ -137,7 +137,7 @@ func (q *Queue) Configure(ctx context.Context, l Limits) error {
 	if err := l.check(); err != nil {
 		return err
 	}
-	err := q.withNodes(ctx, l, func() error {
+	err := q.withNodes(ctx, l, nil, func() error {
 		_, err := q.conn.Do(ctx, &op.Txn{Then: []op.Op{&op.Set{Path: q.dir, Data: q.data(l), If: op.Always}, q.quota(l)}})
 		return err
 	})
@@ -169,13 +169,13 @@ func (q *Queue) quota(l Limits) *op.SetQuota {
 const makings = 3
 
 // withNodes calls f. If nodes of the queue are missing, it creates them and calls f again.
-func (q *Queue) withNodes(ctx context.Context, l Limits, f func() error) error {
+func (q *Queue) withNodes(ctx context.Context, l Limits, fences []op.Op, f func() error) error {
 	for range makings {
 		err := f()
 		if !is(err, op.NoNode) {
 			return err
 		}
-		if err := q.make(ctx, l); err != nil {
+		if err := q.make(ctx, l, fences); err != nil {
 			return err
 		}
 	}
@@ -183,16 +183,16 @@ func (q *Queue) withNodes(ctx context.Context, l Limits, f func() error) error {
 }
 
 // make creates the missing nodes of the queue: all at once, unless a user has created some of them.
-func (q *Queue) make(ctx context.Context, l Limits) error {
+func (q *Queue) make(ctx context.Context, l Limits, fences []op.Op) error {
 	dir := &op.Create{Path: q.dir, Data: q.data(l), Parents: true}
 	items := []op.Op{&op.Create{Path: q.items()}, q.quota(l)}
 	claims := &op.Create{Path: q.claims()}
-	_, err := q.conn.Do(ctx, &op.Txn{Then: slices.Concat([]op.Op{dir}, items, []op.Op{claims})})
+	_, err := q.conn.Do(ctx, &op.Txn{If: fences, Then: slices.Concat([]op.Op{dir}, items, []op.Op{claims})})
 	if !is(err, op.NodeExists) {
 		return err
 	}
 	for _, ops := range [][]op.Op{{dir}, items, {claims}} {
-		if _, err := q.conn.Do(ctx, &op.Txn{Then: ops}); err != nil && !is(err, op.NodeExists) {
+		if _, err := q.conn.Do(ctx, &op.Txn{If: fences, Then: ops}); err != nil && !is(err, op.NodeExists) {
 			return err
 		}
 	}
@@ -228,7 +228,7 @@ func (q *Queue) PushWith(ctx context.Context, data []byte, p Pushing) (id string
 	if len(ops) > 1 {
 		o = &op.Txn{Then: ops}
 	}
-	err = q.withNodes(ctx, Limits{Items: DefaultItems, Bytes: DefaultBytes}, func() error {
+	err = q.withNodes(ctx, Limits{Items: DefaultItems, Bytes: DefaultBytes}, p.Fences, func() error {
 		res, err := q.conn.Do(ctx, o)
 		if err != nil {
 			return err
