@@ -116,6 +116,7 @@ func statRows(path string, s *spec.Stat) [][]string {
 
 func newSet(g *command.Globals) *cobra.Command {
 	w, parents := &command.WriteFlags{}, false
+	var ttl time.Duration
 	c := &cobra.Command{
 		Use:   "set PATH VALUE|-",
 		Short: "Set the data of a node, and create it if it doesn't exist",
@@ -123,10 +124,13 @@ func newSet(g *command.Globals) *cobra.Command {
 
 With --if-version or --if-match, the node must exist and be unchanged since you have read it.
 
-Exit code 4: the condition isn't met. Nothing was changed.`,
+Renew a node that expires with --ttl. Without it, a renewal that comes too late creates a node that never expires.
+
+Exit code 4: the condition isn't met, or the node exists without this --ttl. Nothing was changed.`,
 		Example: `  coord set /app/db-url postgres://db/app -p
   coord set /app/config - < config.json
-  coord set /app/db-url postgres://db2/app --if-version 3`,
+  coord set /app/db-url postgres://db2/app --if-version 3
+  coord set /alive yes --ttl 30s`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) == 1 {
 				return command.UsageError(c, errors.New(`the value is missing; "-" reads it from standard input, "" is an empty one`))
@@ -135,9 +139,15 @@ Exit code 4: the condition isn't met. Nothing was changed.`,
 		},
 		ValidArgsFunction: g.CompletePath,
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
-			if parents && w.Conditional(a.Cmd) {
+			switch {
+			case parents && w.Conditional(a.Cmd):
 				return command.UsageError(a.Cmd, errors.New("-p works only for a new node, and a condition only for an existing one"))
+			case ttl <= 0 && a.Cmd.Flags().Changed("ttl"):
+				return command.UsageError(a.Cmd, errors.New("--ttl must be above 0; leave it out for a node that never expires"))
+			case ttl > 0 && w.Conditional(a.Cmd):
+				return command.UsageError(a.Cmd, errors.New("with a condition, the node must exist and keeps its time to live; leave out --ttl"))
 			}
+
 			data, err := a.Data(args)
 			if err != nil {
 				return err
@@ -146,6 +156,7 @@ Exit code 4: the condition isn't met. Nothing was changed.`,
 			in.Path = args[0]
 			in.Bytes = data
 			in.Parents = parents
+			in.TTL = ttl
 			res, answer, err := coord.Ask(ctx, a.Client, spec.PutNode, in, w.WriteOptions(a.Cmd).Header())
 			if err != nil {
 				return missingParent(a, command.Failed(err, "set %s", args[0]), err, args[0])
@@ -155,6 +166,7 @@ Exit code 4: the condition isn't met. Nothing was changed.`,
 		}),
 	}
 	c.Flags().BoolVarP(&parents, "parents", "p", false, "create missing parents")
+	c.Flags().DurationVar(&ttl, "ttl", 0, "time to live of a new node; an existing node must have the same one")
 	w.AddTo(c, true)
 	c.SetFlagErrorFunc(command.ValueFlagError)
 	return g.WithFlags(c)

@@ -24,7 +24,8 @@ func newRm(g *command.Globals) *cobra.Command {
 
 At a terminal, -R asks for confirmation unless you add -y. A subtree within the limit changed_nodes (65,536)
 is deleted in one transaction. A larger one is deleted in steps, from the leaves up, and the command prints a note:
-others can see it partly deleted, and if the command is interrupted, the rest stays.
+others can see it partly deleted, and if the command is interrupted, the rest stays. A run with the same
+--idempotency-key deletes that rest, but not a subtree that was created again.
 
 Exit code 3: the node doesn't exist. 4: it has children and -R is missing, or the condition isn't met.`,
 		Example: `  coord rm /app/db-url
@@ -65,7 +66,11 @@ func remove(ctx context.Context, a *command.Invocation, path string, recursive b
 	a.Progress("deleting %s", path)
 	in := &spec.NodeDeletion{NodePath: spec.NodePath{Path: path}, IfVersion: v, Recursive: recursive}
 	res, _, err := command.AskToDelete(ctx, a, spec.DeleteNode, in, w)
-	if recursive && errors.Is(err, &op.Error{Code: op.TooLarge}) {
+	if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.TooLarge && recursive {
+		if done, err := deletedSince(ctx, a, path, e.Zxid); done || err != nil {
+			return 0, err
+		}
+
 		a.Note("%s is too large for one request: it is deleted in steps, not at once", path)
 		n, err := a.DeleteInSteps(ctx, path, spec.If{IfVersion: v, IfMatch: w.IfMatch}, w.Fence)
 		if err != nil {
@@ -77,6 +82,24 @@ func remove(ctx context.Context, a *command.Invocation, path string, recursive b
 		return 0, err
 	}
 	return res.Deleted, nil
+}
+
+// deletedSince reports whether the node that was at path at this zxid has been deleted since. A
+// repeated idempotency key gets the too_large of the first run with its zxid, and must not delete
+// a new subtree.
+func deletedSince(ctx context.Context, a *command.Invocation, path string, z op.Zxid) (bool, error) {
+	n, _, err := command.Ask(ctx, a, spec.ReadNode, &spec.NodeRead{NodePath: spec.NodePath{Path: path}})
+	switch {
+	case errors.Is(err, &op.Error{Code: op.NoNode}):
+		return true, nil
+	case err != nil:
+		return false, err
+	case z == 0 || n.Stat.Czxid <= z:
+		return false, nil
+	}
+
+	a.Note("%s was deleted before and has been created again, so it stays", path)
+	return true, nil
 }
 
 // within calls f with a separate timeout.

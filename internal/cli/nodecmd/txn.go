@@ -28,6 +28,10 @@ format of /v1/txn, from a file or standard input. If all "checks" hold, the "ops
 "else", if there is one. ` + manual.Ref("docs/http-reference.md#operations") + ` describes the operations, which include reads,
 access control lists and quotas.
 
+An idempotency key belongs to the session of the transaction. But coord lock and similar commands open a new session for
+each run. Under them, a transaction with --idempotency-key only checks that their session is alive, and then runs outside
+of it, so that the next run finds the key. Add --fence to check the lock in the same step as the write.
+
 Exit code 4: a check or condition doesn't hold, and there is no "else". 3: a node doesn't exist. In both cases nothing
 has changed, and the error names the operation.`,
 		Example: `  coord txn -f change.json
@@ -39,14 +43,12 @@ has changed, and the error names the operation.`,
 			if err != nil {
 				return err
 			}
+
 			req := w.WriteOptions(a.Cmd)
-			req.Session = command.SessionID(session)
-			if req.Session != "" {
-				req.Secret = command.SessionSecret()
-				if req.Secret == "" {
-					return command.NoSecret(req.Session)
-				}
+			if err := chooseSession(ctx, a, &req, session, body); err != nil {
+				return command.Failed(err, "do the transaction")
 			}
+
 			var res spec.TxnAnswer
 			answer, err := a.SendJSON(ctx, spec.RunTxn.Info, body, req)
 			if err == nil {
