@@ -112,7 +112,7 @@ func (m *machine) putACL(c *caller, x *op.SetACL, old *node) *node {
 	r.acl, r.aversion = m.intern(list), nextVersion(r.aversion)
 	// An ACL that covers keeps doing so. Otherwise, repeating a setAcl in ZooKeeper's shell would open the nodes below.
 	restricts := r.acl != openACL && m.isRecipe(x.Path)
-	r.ownACL = restricts && c.zooKeeper && old.coveringACL() == openACL
+	r.ownACL = restricts && (c.asZooKeeper[x.Path].ACL || (c.zooKeeper && old.coveringACL() == openACL))
 	if n.kind == op.Container && restricts && !r.ownACL {
 		// A container is deleted when it is empty, so a lock would lose its ACL as soon as it is free.
 		n.kind = op.Persistent

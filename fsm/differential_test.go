@@ -19,7 +19,7 @@ func TestAgainstModel(t *testing.T) {
 	codes := map[op.Code]int{}
 	covered := func() bool {
 		for _, v := range op.Verbs() {
-			if v.Administrative() || (v >= op.VerbAdopt && !v.InTxn()) || v == op.VerbReceive { // these have tests of their own
+			if v.Administrative() || (v >= op.VerbAdopt && !v.InTxn()) || v >= op.VerbReceive { // these have tests of their own
 				continue
 			}
 			if done[v] < enough || (refused[v] < enough && v != op.VerbSetLevel && v != op.VerbSetDeadlines) {

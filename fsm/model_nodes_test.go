@@ -26,6 +26,8 @@ func (m *model) write(r *op.Request, o op.Op) op.Result {
 		return m.setQuota(r, x)
 	case *op.RaiseSequence:
 		return m.raiseSequence(r, x)
+	case *op.AsZooKeeper:
+		return m.asZooKeeper(x)
 	case *op.Lead:
 		return m.lead(r, x)
 	}
@@ -216,7 +218,7 @@ func (m *model) create(r *op.Request, x *op.Create) op.Result {
 		m.add(p, modelNode{acl: op.OpenACL})
 	}
 	n := modelNode{acl: acl, data: slices.Clone(x.Data), kind: x.Kind, ttl: x.TTL, numbered: x.Sequence}
-	n.delayed = x.Kind == op.Container && m.sessions[r.Session].zooKeeper
+	n.delayed = x.Kind == op.Container && (m.sessions[r.Session].zooKeeper || m.delays[path])
 	if x.Kind == op.Ephemeral {
 		n.owner = r.Session
 	}
@@ -409,6 +411,17 @@ func (m *model) raiseSequence(r *op.Request, x *op.RaiseSequence) op.Result {
 	}
 	n.creates = max(n.creates, int64(x.Next))
 	m.nodes[x.Path] = n
+	return op.Result{}
+}
+
+func (m *model) asZooKeeper(x *op.AsZooKeeper) op.Result {
+	switch {
+	case m.delays == nil:
+		return no(op.BadRequest, "")
+	case m.stateVersion < 8:
+		return no(op.Unsupported, "")
+	}
+	m.delays[x.Path] = x.Kind
 	return op.Result{}
 }
 

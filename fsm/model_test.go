@@ -13,6 +13,8 @@ import (
 // model is the simplest implementation of the state machine: maps and slices that are searched, counted and copied as a
 // whole. It shares only the types of op with the real one, and the bounds for the size of responses.
 type model struct {
+	delays map[string]bool // in a transaction: the paths whose new containers are delayed
+
 	zxid         op.Zxid
 	age          uint64
 	stateVersion uint32
@@ -492,6 +494,8 @@ func (m *model) txn(r *op.Request, x *op.Txn, free, reads int64) op.Result {
 		}
 	}
 	saved := m.copied()
+	m.delays = map[string]bool{}
+	defer func() { m.delays = nil }()
 	out := op.Result{Results: []op.Result{}, Else: other}
 	var used int64
 	for i, o := range list {

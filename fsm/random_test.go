@@ -289,7 +289,11 @@ func (g *generator) txn() *op.Txn {
 		x.If = append(x.If, g.check())
 	}
 	for range g.IntN(4) {
-		x.Then = append(x.Then, g.inTxn())
+		o := g.inTxn()
+		if c, ok := o.(*op.Create); ok && c.Kind == op.Container {
+			x.Then = append(x.Then, &op.AsZooKeeper{Path: c.Path, Kind: !c.Parents})
+		}
+		x.Then = append(x.Then, o)
 	}
 	for range g.IntN(3) {
 		x.Else = append(x.Else, g.inTxn())

@@ -13,6 +13,7 @@ var conditions = []op.Verb{op.VerbCheck, op.VerbHolder, op.VerbTerm}
 // txn executes all operations of a branch or none, at the zxid that the request has taken.
 func (m *machine) txn(c *caller, x *op.Txn, allowed allowance) op.Result {
 	m.stat, c.inTxn = nil, true
+	c.asZooKeeper = nil // a trial may have run the transaction before
 	if err := m.checkTxn(x); err != nil {
 		return op.Result{Err: err}
 	}
@@ -95,6 +96,8 @@ func (m *machine) runOps(c *caller, list []op.Op, results []op.Result, readBytes
 			read += size(res)
 		case o.Verb() == op.VerbReceive:
 			*res = m.receive(c, o.(*op.Receive))
+		case o.Verb() == op.VerbAsZooKeeper:
+			*res = m.asZooKeeper(c, o.(*op.AsZooKeeper))
 		default:
 			*res = m.change(c, o)
 		}

@@ -390,6 +390,14 @@ func DecodeQuota(r *wire.Reader) Quota { return Quota{r.Int(), r.Int(), r.Int(),
 func (x *RaiseSequence) append(b []byte) []byte { return wire.Uint(wire.String(b, x.Path), x.Next) }
 func (x *RaiseSequence) decode(d *decoder)      { x.Path, x.Next = d.String(), d.Uint() }
 
+func (x *AsZooKeeper) append(b []byte) []byte {
+	return wire.Bool(wire.Bool(wire.String(b, x.Path), x.Kind), x.ACL)
+}
+func (x *AsZooKeeper) decode(d *decoder) {
+	x.Path = d.String()
+	x.Kind, x.ACL = d.Bool(), d.Bool()
+}
+
 func (x *Receive) append(b []byte) []byte {
 	b = wire.Int(wire.String(b, x.Queue), x.Attempts)
 	return wire.Bool(appendMillis(b, x.RetryDelay), x.NotLast)

@@ -72,6 +72,8 @@ var frozen = []struct {
 		"2a022f61ac02"},
 	{&Receive{"/a", 5, time.Second, true},
 		"2b022f610ad00f01"},
+	{&AsZooKeeper{"/a", true, false},
+		"2c022f610100"},
 	{&Expire{Sessions: []Expiry{{300, 2, 10 * time.Second}}},
 		"1501ac0202a09c01"},
 	{&Reap{Paths: []string{"/a", "/b"}},

@@ -95,6 +95,8 @@ func draw(t *rapid.T, x Op) {
 		*x = value[SetQuota](t)
 	case *RaiseSequence:
 		*x = value[RaiseSequence](t)
+	case *AsZooKeeper:
+		*x = value[AsZooKeeper](t)
 	case *Receive:
 		*x = value[Receive](t)
 	case *Get:

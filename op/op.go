@@ -53,6 +53,7 @@ const (
 	VerbOpenStandby
 	VerbRaiseSequence
 	VerbReceive
+	VerbAsZooKeeper
 	numVerbs
 )
 
@@ -69,7 +70,7 @@ var verbNames = [numVerbs]string{
 	VerbOpenZooKeeperSession: "open_zookeeper_session", VerbAdopt: "adopt", VerbWithdraw: "withdraw",
 	VerbClearHistory: "clear_history",
 	VerbReplay:       "replay", VerbOpenStandby: "open_standby",
-	VerbRaiseSequence: "raise_sequence", VerbReceive: "receive",
+	VerbRaiseSequence: "raise_sequence", VerbReceive: "receive", VerbAsZooKeeper: "as_zookeeper",
 }
 
 // String returns the verb's stable name, such as "create".
@@ -102,7 +103,7 @@ func (v Verb) Reads() bool { return v >= VerbGet && v <= VerbRank }
 
 // InTxn reports whether a transaction may contain the verb.
 func (v Verb) InTxn() bool {
-	return (v <= VerbLead && v != VerbTxn) || v == VerbRaiseSequence || v == VerbReceive
+	return (v <= VerbLead && v != VerbTxn) || (v >= VerbRaiseSequence && v <= VerbAsZooKeeper)
 }
 
 // Op is one operation. The types that implement it are pointers to the structs in this package.
@@ -207,6 +208,16 @@ type Receive struct {
 	Attempts   int64         // the queue's maximum number of attempts
 	RetryDelay time.Duration // the queue's delay after a first attempt, in whole milliseconds; 0 for none
 	NotLast    bool          // take no item for the last of several attempts
+}
+
+// AsZooKeeper makes the later operations of its transaction give the node at Path the behaviour
+// that it would get from a ZooKeeper client, as a restored node must. It changes nothing by itself,
+// and these operations need their usual permissions. It is valid only in a transaction, and needs
+// state version 8.
+type AsZooKeeper struct {
+	Path string
+	Kind bool // a new container waits for its first child, and stays for a minute after its last
+	ACL  bool // a new ACL covers only this node, even if it is that of a recipe
 }
 
 // Txn executes all of Then or nothing, at one zxid. Each operation sees the effects of those before it. If one of the
@@ -403,6 +414,7 @@ func (*SetDeadlines) Verb() Verb { return VerbSetDeadlines }
 
 func (*RaiseSequence) Verb() Verb { return VerbRaiseSequence }
 func (*Receive) Verb() Verb       { return VerbReceive }
+func (*AsZooKeeper) Verb() Verb   { return VerbAsZooKeeper }
 
 func newOp(v Verb) Op {
 	switch v {
@@ -420,6 +432,8 @@ func newOp(v Verb) Op {
 		return new(SetQuota)
 	case VerbRaiseSequence:
 		return new(RaiseSequence)
+	case VerbAsZooKeeper:
+		return new(AsZooKeeper)
 	case VerbReceive:
 		return new(Receive)
 	case VerbTxn:

@@ -196,7 +196,13 @@ func (g *requests) op(ns *Namespace) op.Op {
 		return g.queueOp()
 	}
 	if g.chance(20) {
-		return &op.Txn{If: g.list(g.check, ns, 2), Then: g.list(g.change, ns, 4), Else: g.list(g.change, ns, 1)}
+		x := &op.Txn{If: g.list(g.check, ns, 2), Then: g.list(g.change, ns, 4), Else: g.list(g.change, ns, 1)}
+		for _, o := range x.Then {
+			if c, ok := o.(*op.Create); ok && c.Kind == op.Container {
+				x.Then = append([]op.Op{&op.AsZooKeeper{Path: c.Path, Kind: true}}, x.Then...)
+			}
+		}
+		return x
 	}
 	if g.chance(8) {
 		return []op.Op{&op.Adopt{Path: g.path(ns)}, &op.Withdraw{}}[g.IntN(2)]

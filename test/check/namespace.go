@@ -27,6 +27,7 @@ type Namespace struct {
 
 	wall   op.Time
 	events []op.Event
+	delays map[string]bool  // in a transaction: the paths whose new containers are like ZooKeeper's
 	before map[string]*node // in a transaction: the nodes that it has changed, as they were; nil for one that it has created
 }
 
@@ -180,7 +181,7 @@ func (n *Namespace) write(r *op.Request, o op.Op) op.Result {
 		return n.setTimeout(r, x)
 	case *op.SetQuota:
 		return n.setQuota(x)
-	case *op.Receive: // outside a transaction
+	case *op.Receive, *op.AsZooKeeper: // outside a transaction
 		return no(op.BadRequest)
 	case *op.RaiseSequence:
 		return n.raiseSequence(x)
@@ -206,8 +207,8 @@ func (n *Namespace) txn(r *op.Request, x *op.Txn) op.Result {
 		}
 	}
 	terms := maps.Clone(n.terms)
-	n.before = map[string]*node{}
-	defer func() { n.before = nil }()
+	n.before, n.delays = map[string]*node{}, map[string]bool{}
+	defer func() { n.before, n.delays = nil, nil }()
 	res := op.Result{Results: []op.Result{}, Else: otherwise}
 	for i, o := range list {
 		one := n.inTxn(r, o, list, res.Results)
@@ -229,6 +230,13 @@ func (n *Namespace) inTxn(r *op.Request, o op.Op, list []op.Op, done []op.Result
 			return no(op.BadRequest)
 		}
 		return n.rank(done[rank.Of-1].Path)
+	}
+	if x, ok := o.(*op.AsZooKeeper); ok {
+		if n.stateVersion < 8 {
+			return no(op.Unsupported)
+		}
+		n.delays[x.Path] = x.Kind
+		return op.Result{}
 	}
 	if x, ok := o.(*op.Receive); ok {
 		return n.receive(r, x)
@@ -301,7 +309,7 @@ func (n *Namespace) createUnder(session op.SessionID, x *op.Create, dir string) 
 	added.ttl = x.TTL
 	added.numbered = x.Sequence
 	added.number = number
-	added.ofZooKeeper = x.Kind == op.Container && session != 0 && n.sessions[session].zooKeeper
+	added.ofZooKeeper = x.Kind == op.Container && (n.delays[path] || (session != 0 && n.sessions[session].zooKeeper))
 	if x.Kind == op.Ephemeral {
 		added.owner = session
 	}

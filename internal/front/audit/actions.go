@@ -85,6 +85,9 @@ func (s *Selector) action(session op.SessionID, o op.Op) (a Action, recorded boo
 		return s.change(session, x)
 	case *op.RaiseSequence:
 		a.Path, a.Detail = x.Path, fmt.Sprint("next=", x.Next)
+	case *op.AsZooKeeper: // it can open the nodes below a recipe
+		a.Path, a.Detail = x.Path, fmt.Sprintf("kind=%t acl=%t", x.Kind, x.ACL)
+		recorded = s.Writes || x.ACL
 	case *op.Receive:
 		a.Path, recorded = x.Queue, s.Writes
 	case *op.Lead:

@@ -50,6 +50,10 @@
 //	43  receive         the queue's path string, maximum attempts int, first retry delay ms, refuse a last attempt bool. Only in a
 //	                    transaction, whose zxid is the token of the receipt. op.Receive describes the result
 //
+// It is 8 for this one:
+//
+//	44  as_zookeeper    path string, kind bool, ACL bool. Only in a transaction; see op.AsZooKeeper
+//
 // # Frames from the server
 //
 //	64  welcome        id, session, epoch, next seq uint each, ttl ms, zxid uint, oldest uint, member string, cluster uint, key

@@ -25,6 +25,7 @@ const VerbsHeader = "Coord-Verbs"
 var writeVersions = map[op.Verb]uint32{
 	op.VerbRaiseSequence: stateversion.RaiseSequence,
 	op.VerbReceive:       stateversion.Receive,
+	op.VerbAsZooKeeper:   stateversion.AsZooKeeper,
 }
 
 // Verbs returns the value of VerbsHeader for a member of this release.

@@ -111,7 +111,7 @@ func TestValues(t *testing.T) {
 // raise sequences, over the binary protocol. A receipt has a route of its own.
 func TestOpReaders(t *testing.T) {
 	for _, v := range op.Verbs() {
-		if _, ok := operationTypes[v.String()]; ok != (v.InTxn() && v != op.VerbRaiseSequence && v != op.VerbReceive) {
+		if _, ok := operationTypes[v.String()]; ok != (v.InTxn() && v < op.VerbRaiseSequence) {
 			t.Errorf("%s: can be written %t, may stand in a transaction %t", v, ok, v.InTxn())
 		}
 	}
