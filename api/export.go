@@ -68,6 +68,9 @@ func (c *call) sendFile(in *spec.Export, size fsm.Usage, pages treefile.Source) 
 		return err
 	}
 	defer c.giveAnswer(taken)
+	if !in.ZooKeeper {
+		pages = pages.WithoutZooKeeper()
+	}
 	src := func(after string) (page []treefile.Node, more bool, err error) {
 		c.s.frontend.CatchUp(int(size.Nodes), func() { page, more, err = pages(after) })
 		return page, more, cmp.Or(err, context.Cause(c.r.Context()))

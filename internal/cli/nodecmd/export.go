@@ -20,7 +20,7 @@ import (
 )
 
 func newExport(g *command.Globals) *cobra.Command {
-	in := &spec.Export{}
+	in := &spec.Export{ZooKeeper: true}
 	c := &cobra.Command{
 		Use:   "export PATH [FILE]",
 		Short: "Write a subtree as a YAML or JSON file",
@@ -62,14 +62,10 @@ func export(ctx context.Context, a *command.Invocation, args []string, in *spec.
 	if a.Output == "json" || (a.Output != "yaml" && strings.EqualFold(filepath.Ext(file), ".json")) {
 		in.Format = string(treefile.JSON)
 	}
-	var text []byte
-	if in.At == "" {
-		text, err = download(ctx, a, exportRequest(a, in), args[0])
-	} else {
-		err = withJournal(ctx, a, args[0], true, func(a *command.Invocation) (err error) {
-			text, err = exportAt(ctx, a, in)
-			return err
-		})
+	text, err := fetchFile(ctx, a, in)
+	if err != nil && isBadRequest(err) { // members of release 0.7 refuse the parameter
+		in.ZooKeeper = false
+		text, err = fetchFile(ctx, a, in)
 	}
 	if err != nil {
 		return exportFailed(a, err, args[0])
@@ -93,6 +89,23 @@ func export(ctx context.Context, a *command.Invocation, args []string, in *spec.
 	return nil
 }
 
+func isBadRequest(err error) bool {
+	e, _ := errors.AsType[*command.Error](command.Failed(err, "export"))
+	return e.Code == command.ExitUsage
+}
+
+func fetchFile(ctx context.Context, a *command.Invocation, in *spec.Export) (text []byte, err error) {
+	if in.At == "" {
+		return download(ctx, a, exportRequest(a, in), in.Path)
+	}
+
+	err = withJournal(ctx, a, in.Path, true, func(a *command.Invocation) (err error) {
+		text, err = exportAt(ctx, a, in)
+		return err
+	})
+	return text, err
+}
+
 // exportFailed proposes a longer timeout if the members were silent, because a large subtree looks like an outage.
 func exportFailed(a *command.Invocation, err error, root string) error {
 	failed := command.Failed(err, "export %s", root)
@@ -107,6 +120,9 @@ func exportRequest(a *command.Invocation, in *spec.Export) *coord.Request {
 	query := url.Values{"format": {in.Format}}
 	if in.At != "" {
 		query.Set("at", in.At)
+	}
+	if in.ZooKeeper {
+		query.Set("zookeeper", "true")
 	}
 	if in.ForRestore {
 		query.Set("for_restore", "true")

@@ -171,7 +171,7 @@ func (o *importFlags) apply(ctx context.Context, a *command.Invocation, root str
 
 // fit adapts a plan to the state version of the cluster.
 func fit(ctx context.Context, a *command.Invocation, plan *treefile.Plan) error {
-	if !plan.RaisesSequences() {
+	if !plan.NeedsFit() {
 		return nil
 	}
 	return within(ctx, a.Timeout, func(ctx context.Context) error {

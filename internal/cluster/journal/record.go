@@ -17,7 +17,7 @@ import (
 // A record has a checksum and its length, of four bytes each, then a head with the zxid, time, place, type and path, and then the rest.
 // The checksum also covers the record's offset, so a record that was written elsewhere is damage too.
 //
-// New fields go to the end. Release 0.4 ignores what follows the quota, so both releases read each other's files.
+// New fields go to the end. A release ignores what follows its last field, so all releases read each other's files.
 const frameBytes = 8
 
 var (
@@ -105,7 +105,8 @@ func appendRecord(b []byte, e *entry, place int32) []byte {
 	if e.Type == op.Deleted {
 		b = wire.Uint(wire.Bool(b, e.recursive), e.NextSequence)
 	}
-	return b
+	kind, acl := e.AsZooKeeper()
+	return wire.Bool(wire.Bool(b, kind), acl)
 }
 
 // readers returns the entries of a rule that grant Read.
@@ -179,6 +180,10 @@ func decode(raw []byte) *history.Record {
 	if x.Type == op.Deleted {
 		x.Recursive = r.Bool()
 		x.NextSequence = r.Uint()
+	}
+	x.HasZooKeeper = r.Len() > 0
+	if x.HasZooKeeper {
+		x.ZooKeeperKind, x.ZooKeeperACL = r.Bool(), r.Bool()
 	}
 	return x
 }

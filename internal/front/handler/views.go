@@ -50,9 +50,10 @@ func nodesOf(v *fsm.View, path string, limit int32) int {
 
 // SubtreeSource reads the subtree at path from v, with the identities of a caller.
 func SubtreeSource(v *fsm.View, path string, auth []op.Identity) treefile.Source {
-	return treefile.FromState(path, func(o op.Op) op.Result { return v.ReadForCopy(o, auth) }, func(path string) (op.Quota, uint64) {
-		u, _ := v.Usage(path)
-		return u.Quota, v.NextSequence(path)
+	return treefile.FromState(path, func(o op.Op) op.Result { return v.ReadForCopy(o, auth) }, func(n *treefile.Node) {
+		u, _ := v.Usage(n.Path)
+		n.Quota, n.NextSequence = u.Quota, v.NextSequence(n.Path)
+		n.ZooKeeperKind, n.ZooKeeperACL = v.AsZooKeeper(n.Path)
 	})
 }
 

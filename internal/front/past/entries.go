@@ -136,5 +136,7 @@ func (t *Tree) Current(path string) (*treefile.Node, error) {
 	}
 	acl := t.aclOf(path, v.Read(&op.GetACL{Path: path}, t.r.Auth).ACL, v.InheritsACL(path))
 	n := op.Node{Path: path, Data: res.Data, Stat: *res.Stat}
-	return &treefile.Node{Node: n, ACL: acl, Quota: usage.Quota, NextSequence: v.NextSequence(path)}, nil
+	now := &treefile.Node{Node: n, ACL: acl, Quota: usage.Quota, NextSequence: v.NextSequence(path)}
+	now.ZooKeeperKind, now.ZooKeeperACL = v.AsZooKeeper(path)
+	return now, nil
 }

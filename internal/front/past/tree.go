@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/protocol/history"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/op"
 )
@@ -124,7 +126,20 @@ func (t *Tree) old(ctx context.Context, w *oldVersion) (treefile.Node, error) {
 	n := treefile.Node{Node: x.Node, ACL: t.aclOf(path, x.ACL, x.Inherited), Quota: cmp.Or(now.Quota, *cmp.Or(w.quota, &op.Quota{}))}
 	n.NextSequence, n.UnknownSequence = max(w.nextSequence, t.r.View.NextSequence(path)), w.unknownSequence
 	n.Deleted = w.deleted
+	n.ZooKeeperKind, n.ZooKeeperACL = t.asZooKeeper(x)
 	return n, nil
+}
+
+// asZooKeeper is fsm.View.AsZooKeeper for a record. If that doesn't say, an ACL that the node still
+// has keeps its reach.
+func (t *Tree) asZooKeeper(x *history.Record) (kind, acl bool) {
+	v := t.r.View
+	if x.HasZooKeeper && v.Level() >= stateversion.AsZooKeeper {
+		return x.ZooKeeperKind, x.ZooKeeperACL
+	}
+
+	_, acl = v.AsZooKeeper(x.Path)
+	return false, acl && slices.Equal(x.ACL, v.Read(&op.GetACL{Path: x.Path}, t.r.Auth).ACL)
 }
 
 // aclOf returns the ACL that an export has for a node. That of a recipe is only written at the recipe's own node, if the subtree has

@@ -70,6 +70,7 @@ func (w *walk) keep(now *treefile.Node, e *past.Entry) {
 func (w *walk) keepContent(now, old *treefile.Node) {
 	n := *old
 	n.Data, n.ACL = now.Data, now.ACL
+	n.ZooKeeperACL = now.ZooKeeperACL
 	w.change(&treefile.Change{Path: n.Path, Old: now, New: &n})
 }
 

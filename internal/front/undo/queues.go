@@ -141,7 +141,7 @@ func (w *walk) restoreLimits(e *past.Entry) error {
 		return w.forced(e)
 	}
 	n := *e.Old
-	n.ACL = now.ACL
+	n.ACL, n.ZooKeeperACL = now.ACL, now.ZooKeeperACL
 	w.change(&treefile.Change{Path: e.Path, Old: now, New: &n})
 	return nil
 }

@@ -346,7 +346,7 @@ func (w *walk) resumePeriod(e *past.Entry, last *treefile.Node) error {
 		}
 		c := &treefile.Change{Path: n.Path, New: n}
 		w.show(c.Verb(), c.Path, c.Details()...)
-		return c.Ops(false)[0].(*op.Create)
+		return n.Creation(false)
 	}
 	newLast, newPeriod := creation(last), creation(&period)
 	w.part.act = func(ctx context.Context) error { return job.Resume(ctx, newPeriod, e.Created, newLast) }

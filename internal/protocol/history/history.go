@@ -35,6 +35,10 @@ type Record struct {
 	Session      op.SessionID // of the request; may be 0
 	Recursive    bool         // the deletion was a request for a whole subtree
 	NextSequence uint64       // of a deleted node
+
+	// The records of releases up to 0.7 lack the fields below.
+	HasZooKeeper                bool
+	ZooKeeperKind, ZooKeeperACL bool // see op.AsZooKeeper
 }
 
 // Transient reports whether the same request has written the old value, so that no state ever had it.

@@ -79,9 +79,12 @@ func (s Step) sequencesLast() (out Step) {
 }
 
 // Ops returns the operations for the node, its data and its ACL. A new sequence number or a stricter quota needs further ones.
-func (c *Change) Ops(isRoot bool) (ops []op.Op) {
-	if n := c.New; c.Old == nil {
-		return []op.Op{&op.Create{Path: c.Path, Data: n.Data, Kind: n.Stat.Kind, TTL: n.Stat.TTL, ACL: n.OwnACL(), Parents: isRoot}}
+func (c *Change) Ops(parents bool) (ops []op.Op) {
+	if c.needsZooKeeper() {
+		ops = append(ops, &op.AsZooKeeper{Path: c.Path, Kind: c.New.ZooKeeperKind, ACL: c.New.ZooKeeperACL})
+	}
+	if c.Old == nil {
+		return append(ops, c.New.Creation(parents))
 	}
 	unchanged := op.Cond{Version: c.Old.Stat.Version, Mzxid: c.Old.Stat.Mzxid}
 	if c.New == nil {
@@ -97,6 +100,21 @@ func (c *Change) Ops(isRoot bool) (ops []op.Op) {
 		ops = append(ops, &op.Set{Path: c.Path, Data: c.New.Data, If: unchanged})
 	}
 	return ops
+}
+
+// Creation returns the operation that creates the node, and optionally its missing parents.
+func (n *Node) Creation(parents bool) *op.Create {
+	return &op.Create{
+		Path: n.Path, Data: n.Data, Kind: n.Stat.Kind, TTL: n.Stat.TTL, ACL: n.OwnACL(), Parents: parents,
+	}
+}
+
+// needsZooKeeper reports whether the change needs an op.AsZooKeeper.
+func (c *Change) needsZooKeeper() bool {
+	if c.Old == nil {
+		return c.New.ZooKeeperKind || c.New.ZooKeeperACL
+	}
+	return c.New != nil && c.New.ZooKeeperACL && c.ChangesACL()
 }
 
 // interimQuota returns the quota of the node while the plan is applied: the more generous of the old and the new limits.
@@ -150,6 +168,8 @@ func CostOf(ops ...op.Op) (c Cost) {
 		case *op.Check:
 			path = o.Path
 		case *op.SetQuota:
+			path = o.Path
+		case *op.AsZooKeeper:
 			path = o.Path
 		case *op.RaiseSequence:
 			path = o.Path

@@ -37,8 +37,10 @@ func (c *Change) ChangesData() bool {
 	return !bytes.Equal(c.Old.Data, c.New.Data) || (c.Old.Data == nil) != (c.New.Data == nil)
 }
 
-// ChangesACL reports whether a node that stays gets another ACL.
-func (c *Change) ChangesACL() bool { return !slices.Equal(c.Old.ACL, c.New.ACL) }
+// ChangesACL reports whether a node that stays gets another ACL, or one with another reach.
+func (c *Change) ChangesACL() bool {
+	return !slices.Equal(c.Old.ACL, c.New.ACL) || c.Old.ZooKeeperACL != c.New.ZooKeeperACL
+}
 
 func (c *Change) raisesSequence() bool {
 	return c.New != nil && c.New.NextSequence > cmp.Or(c.Old, &Node{}).NextSequence
@@ -75,6 +77,9 @@ func (c *Change) settings() (lines []string) {
 		if acl := n.OwnACL(); acl != nil {
 			lines = append(lines, "acl: "+aclText(acl))
 		}
+		if names := n.zooKeeperFields(); names != nil {
+			lines = append(lines, "zookeeper: "+strings.Join(names, " "))
+		}
 		if n.Quota != (op.Quota{}) {
 			lines = append(lines, "quota: "+quotaText(n.Quota))
 		}
@@ -84,12 +89,19 @@ func (c *Change) settings() (lines []string) {
 		lines = dataDifference(c.Old.Data, c.New.Data)
 	}
 	if c.ChangesACL() {
-		lines = append(lines, "acl: "+aclText(c.Old.ACL)+" -> "+aclText(c.New.ACL))
+		lines = append(lines, "acl: "+c.Old.aclWithReach()+" -> "+c.New.aclWithReach())
 	}
 	if c.Old.Quota != c.New.Quota {
 		lines = append(lines, "quota: "+quotaText(c.Old.Quota)+" -> "+quotaText(c.New.Quota))
 	}
 	return lines
+}
+
+func (n *Node) aclWithReach() string {
+	if n.ZooKeeperACL {
+		return aclText(n.ACL) + " (only this node)"
+	}
+	return aclText(n.ACL)
 }
 
 func aclText(acl []op.ACL) string {

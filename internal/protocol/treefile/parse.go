@@ -41,6 +41,8 @@ type entry struct {
 
 	nextSequence    uint64
 	unknownSequence bool
+
+	zooKeeperKind, zooKeeperACL bool
 }
 
 // Parse reads a file, which may also be an export of Consul or etcd. Its name, which may be empty, helps to tell the format.
@@ -148,6 +150,9 @@ func (p *parser) entry(key, value *yaml.Node) (*entry, error) {
 	if e.kind != nil && (*e.kind == op.TTL) != (e.ttl != 0) {
 		return nil, errorAt(e.line, "the kind ttl needs the field ttl, and no other kind has it")
 	}
+
+	e.zooKeeperKind = e.zooKeeperKind && e.kind != nil && *e.kind == op.Container
+	e.zooKeeperACL = e.zooKeeperACL && e.restricts()
 	return e, nil
 }
 
@@ -179,6 +184,8 @@ func (p *parser) field(e *entry, key, value *yaml.Node) (err error) {
 		}
 	case "acl":
 		e.acl, err = p.acl(value)
+	case "zookeeper":
+		err = e.setZooKeeper(value)
 	case "quota":
 		e.quota, err = p.quota(value)
 	case "next_sequence":
@@ -190,10 +197,31 @@ func (p *parser) field(e *entry, key, value *yaml.Node) (err error) {
 			return errorAt(key.Line, "next_sequence must be a whole number up to %d", uint64(maxNextSequence))
 		}
 	default:
-		return errorAt(key.Line, "unknown field %.64q; a node has data, data_base64, kind, ttl, acl, quota and next_sequence, "+
+		return errorAt(key.Line, "unknown field %.64q; a node has data, data_base64, kind, ttl, acl, zookeeper, quota and next_sequence, "+
 			"and a child has a key of its own, such as %.200q", key.Value, strings.TrimPrefix(e.name+"/"+key.Value, "./"))
 	}
 	return err
+}
+
+func (e *entry) restricts() bool { return e.acl != nil && !slices.Equal(e.acl, op.OpenACL) }
+
+func (e *entry) setZooKeeper(list *yaml.Node) error {
+	const must = "zookeeper must be a list with kind, acl or both, such as [acl]"
+	if list.Kind != yaml.SequenceNode || len(list.Content) > 2 {
+		return errorAt(list.Line, must)
+	}
+
+	for _, name := range list.Content {
+		switch name.Value {
+		case "kind":
+			e.zooKeeperKind = true
+		case "acl":
+			e.zooKeeperACL = true
+		default:
+			return errorAt(name.Line, must)
+		}
+	}
+	return nil
 }
 
 // setData takes the text as it is written: 010, no and 1.10 don't change.

@@ -26,6 +26,8 @@ type Plan struct {
 	root   string
 	limits op.Limits
 	mode   Mode
+
+	replaced map[string]bool // the nodes whose covering ACL changes
 }
 
 // Mode says what a plan does with the nodes that exist.
@@ -59,6 +61,7 @@ func (f *File) Plan(root string, src Source, limits op.Limits, mode Mode) (*Plan
 		have[n.Path] = n
 	}
 	p := &Plan{root: root, limits: limits, mode: mode, Warnings: slices.Clone(f.lost)}
+	p.replaced = map[string]bool{}
 	p.deleteOthers(have, want, mode == Prune)
 	children := map[string]int32{}
 	for path := range want {
@@ -155,6 +158,7 @@ func (p *Plan) deleteOthers(have map[string]*Node, want map[string]*entry, prune
 func (p *Plan) create(path string, e *entry, children int32) {
 	stat := op.Stat{Kind: *cmp.Or(e.kind, new(op.Persistent)), TTL: e.ttl, NumChildren: children}
 	n := &Node{Node: op.Node{Path: path, Data: e.data, Stat: stat}, ACL: e.acl, Quota: *cmp.Or(e.quota, &op.Quota{}), NextSequence: e.nextSequence}
+	n.ZooKeeperKind, n.ZooKeeperACL = e.zooKeeperKind, e.zooKeeperACL
 	p.Changes = append(p.Changes, Change{Path: path, New: n, line: e.line})
 }
 
@@ -168,7 +172,15 @@ func (p *Plan) compare(old *Node, e *entry) error {
 	case e.implied:
 		return nil
 	}
+
+	if p.replaced[old.inherits] && e.restricts() { // the node must not lose its ACL with that change
+		old.ACL = op.OpenACL
+	}
 	c := Change{old.Path, old, e.applied(*old, p.mode == Prune), e.line}
+	if old.Covers && c.ChangesACL() {
+		p.replaced[old.Path] = true
+	}
+
 	kind := *cmp.Or(e.kind, new(op.Persistent))
 	if kind == op.Persistent && old.Stat.Kind == op.Container && old.Data == nil && old.OwnACL() == nil {
 		p.Containers = append(p.Containers, c.Path)
@@ -191,10 +203,14 @@ func (e *entry) applied(n Node, reset bool) *Node {
 	if e.quota != nil || reset {
 		n.Quota = *cmp.Or(e.quota, &op.Quota{})
 	}
-	if e.acl != nil && !slices.Equal(e.acl, op.OpenACL) {
+	if e.restricts() {
+		// An equal ACL never begins to cover, because an older file doesn't say whether it did.
+		if n.Covers || !slices.Equal(n.ACL, e.acl) {
+			n.ZooKeeperACL = e.zooKeeperACL
+		}
 		n.ACL = e.acl
 	} else if (e.acl != nil || reset) && n.OwnACL() != nil {
-		n.ACL = op.OpenACL
+		n.ACL, n.ZooKeeperACL = op.OpenACL, false
 	}
 	return &n
 }
@@ -222,16 +238,41 @@ func (p *Plan) Deletions() (n int) {
 	return n
 }
 
-// RaisesSequences reports whether the plan depends on the state version.
-func (p *Plan) RaisesSequences() bool {
-	return slices.ContainsFunc(p.Changes, func(c Change) bool { return c.raisesSequence() })
+// NeedsFit reports whether the plan depends on the state version.
+func (p *Plan) NeedsFit() bool {
+	return slices.ContainsFunc(p.Changes, func(c Change) bool {
+		return c.raisesSequence() || c.needsZooKeeper()
+	})
 }
 
 // Fit leaves out what a cluster with this state version can't do, and adds a warning.
 func (p *Plan) Fit(stateVersion uint32) {
-	if stateVersion >= stateversion.RaiseSequence {
-		return
+	if stateVersion < stateversion.RaiseSequence {
+		p.dropSequences(stateVersion)
 	}
+	if stateVersion < stateversion.AsZooKeeper {
+		p.dropZooKeeper(stateVersion)
+	}
+	p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool { return c.Empty() })
+}
+
+func (p *Plan) dropZooKeeper(stateVersion uint32) {
+	var paths []string
+	for _, c := range p.Changes {
+		if c.needsZooKeeper() {
+			paths = append(paths, c.Path)
+			c.New.ZooKeeperKind, c.New.ZooKeeperACL = false, false
+		}
+	}
+
+	if len(paths) > 0 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("state version %d ignores the field zookeeper of %s: "+
+			"a container is deleted as soon as it is empty, and the ACL of a recipe's node also covers the "+
+			"nodes below. To avoid that, first run coord upgrade", stateVersion, some(paths)))
+	}
+}
+
+func (p *Plan) dropSequences(stateVersion uint32) {
 	var restart []string
 	for _, c := range p.Changes {
 		if c.SkipsNumbers() {
@@ -241,7 +282,6 @@ func (p *Plan) Fit(stateVersion uint32) {
 			c.New.NextSequence = 0
 		}
 	}
-	p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool { return c.Empty() })
 	if len(restart) > 0 {
 		p.Warnings = append(p.Warnings, WarnOfRestarts(stateVersion, some(restart)))
 	}

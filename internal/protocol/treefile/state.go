@@ -9,8 +9,8 @@ import (
 const PageNodes = 1000
 
 // FromState returns a Source that reads the subtree at root in a member. read executes a read as the caller, and
-// settings returns the quota and the next sequence number of a node. If both use one state, the subtree is that of one zxid.
-func FromState(root string, read func(op.Op) op.Result, settings func(path string) (op.Quota, uint64)) Source {
+// settings adds to a node what no read returns. If both use one state, the subtree is that of one zxid.
+func FromState(root string, read func(op.Op) op.Result, settings func(*Node)) Source {
 	return func(after string) ([]Node, bool, error) {
 		res := read(&op.Subtree{Path: root, After: after, Limit: PageNodes})
 		if res.Err != nil {
@@ -20,7 +20,7 @@ func FromState(root string, read func(op.Op) op.Result, settings func(path strin
 		for i, n := range res.Nodes {
 			acl := read(&op.GetACL{Path: n.Path}) // fails only for an unreadable node
 			page[i] = Node{Node: n, ACL: acl.ACL, Covers: borrowed.Covers(&acl)}
-			page[i].Quota, page[i].NextSequence = settings(n.Path)
+			settings(&page[i])
 		}
 		return page, res.More, nil
 	}

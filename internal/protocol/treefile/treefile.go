@@ -22,12 +22,15 @@ type Node struct {
 	Covers bool     // the ACL also applies to the nodes below; see op.GetACL
 	Quota  op.Quota
 
+	// The container or the ACL is that of a ZooKeeper client; see op.AsZooKeeper.
+	ZooKeeperKind, ZooKeeperACL bool
+
 	NextSequence    uint64 // the lowest number that a sequence node below it can get
 	UnknownSequence bool   // the node may have given out higher numbers
 	Deleted         bool   // the node is from an older state, and has been deleted since
 
-	inherited  bool // the ACL is that of a node above
-	forRestore bool // a file has its sequence
+	inherits   string // the node above whose ACL it has; may be ""
+	forRestore bool   // a file has its sequence
 }
 
 // Source returns the page of a subtree that follows the path after, like op.Subtree, and whether there are more nodes.
@@ -48,8 +51,8 @@ func (src Source) nodes() iter.Seq2[*Node, error] {
 				n := &page[i]
 				if n.Covers {
 					cover = n
-				} else if cover != nil && op.Within(n.Path, cover.Path) {
-					n.inherited = slices.Equal(n.ACL, cover.ACL)
+				} else if cover != nil && op.Within(n.Path, cover.Path) && slices.Equal(n.ACL, cover.ACL) {
+					n.inherits = cover.Path
 				}
 				after = n.Path
 				if !yield(n, nil) {
@@ -63,7 +66,7 @@ func (src Source) nodes() iter.Seq2[*Node, error] {
 
 // OwnACL returns the ACL that was set on the node, or nil if that is the default.
 func (n *Node) OwnACL() []op.ACL {
-	if n.inherited || slices.Equal(n.ACL, op.OpenACL) {
+	if n.inherits != "" || slices.Equal(n.ACL, op.OpenACL) {
 		return nil
 	}
 	return n.ACL

@@ -60,9 +60,10 @@ func (c *cluster) ephemeral(path string) {
 
 func (c *cluster) source(root string) Source {
 	v := c.m.View()
-	return FromState(root, func(o op.Op) op.Result { return v.Read(o, c.auth) }, func(path string) (op.Quota, uint64) {
-		u, _ := v.Usage(path)
-		return u.Quota, v.NextSequence(path)
+	return FromState(root, func(o op.Op) op.Result { return v.Read(o, c.auth) }, func(n *Node) {
+		u, _ := v.Usage(n.Path)
+		n.Quota, n.NextSequence = u.Quota, v.NextSequence(n.Path)
+		n.ZooKeeperKind, n.ZooKeeperACL = v.AsZooKeeper(n.Path)
 	})
 }
 
@@ -422,7 +423,58 @@ func TestSequences(t *testing.T) {
 	p, _ = c.plan("/y", text, false)
 	p.Fit(4)
 	warnings := strings.Join(p.Warnings, "\n")
-	if p.RaisesSequences() || !strings.Contains(warnings, "release 0.4 has deleted /y/c,") || !strings.Contains(warnings, "the sequence of /y/a, /y/b:") {
-		t.Errorf("for state version 4, the plan raises sequences: %t, and warns:\n%s\nwant false, and warnings about /y/c, /y/a and /y/b", p.RaisesSequences(), warnings)
+	if p.NeedsFit() || !strings.Contains(warnings, "release 0.4 has deleted /y/c,") || !strings.Contains(warnings, "the sequence of /y/a, /y/b:") {
+		t.Errorf("for state version 4, the plan raises sequences: %t, and warns:\n%s\nwant false, and warnings about /y/c, /y/a and /y/b", p.NeedsFit(), warnings)
+	}
+}
+
+// TestZooKeeperACL: only a file that says so changes the reach of an ACL, and only with the right
+// to set that ACL.
+func TestZooKeeperACL(t *testing.T) {
+	const (
+		root     = "/services/pay"
+		covering = "{.: {acl: ['world:anyone:r']}, open: a, closed: {data: b}}"
+		marked   = "{.: {acl: ['world:anyone:r'], zookeeper: [acl]}, open: a, closed: {acl: ['world:anyone:r']}}"
+	)
+	c := newCluster(t)
+	expect := func(when string) {
+		t.Helper()
+		for name, want := range map[string]bool{"": false, "/open": true, "/closed": false} {
+			if got := c.m.View().May(root+name, nil, op.Write); got != want {
+				t.Errorf("%s, May(%s, Write) = %t, want %t", when, root+name, got, want)
+			}
+		}
+	}
+
+	c.load(root, covering, false)
+	c.auth = nil
+	p, _ := c.plan(root, marked, false)
+	if err := c.apply(p); !errors.Is(err, &op.Error{Code: op.Denied}) {
+		t.Errorf("an import without the admin permission returns %v, want denied", err)
+	}
+
+	c.auth = super
+	c.load(root, marked, false)
+	expect("after the marked file")
+	c.load(root, covering, false)
+	expect("after a file without marks")
+
+	c = newCluster(t)
+	c.auth = nil
+	c.load(root, marked, false)
+	expect("after an import by a caller whom the ACL shuts out")
+}
+
+func TestZooKeeperAtOldVersion(t *testing.T) {
+	c := &cluster{t, fsm.New(), super}
+	c.must(&op.SetLevel{Level: 7})
+	p, _ := c.plan("/a", ".: {kind: container, zookeeper: [kind]}", false)
+	if err := c.apply(p); !errors.Is(err, &op.Error{Code: op.Unsupported}) || !p.NeedsFit() {
+		t.Errorf("before Fit, the import returns %v, want unsupported", err)
+	}
+
+	p.Fit(7)
+	if err := c.apply(p); err != nil || len(p.Warnings) != 1 {
+		t.Errorf("after Fit, the import returns %v with the warnings %q, want one warning", err, p.Warnings)
 	}
 }

@@ -116,6 +116,9 @@ func fieldsOf(n *Node) []field {
 	if acl := n.OwnACL(); acl != nil {
 		fields = append(fields, field{"acl", aclTexts(acl)})
 	}
+	if names := n.zooKeeperFields(); names != nil {
+		fields = append(fields, field{"zookeeper", names})
+	}
 	if n.Quota != (op.Quota{}) {
 		fields = append(fields, field{"quota", n.Quota})
 	}
@@ -127,6 +130,29 @@ func fieldsOf(n *Node) []field {
 		fields = append(fields, field{"next_sequence", n.NextSequence})
 	}
 	return fields
+}
+
+// zooKeeperFields returns the names of the fields that follow ZooKeeper's rules, or nil.
+func (n *Node) zooKeeperFields() (names []string) {
+	if n.ZooKeeperKind {
+		names = append(names, "kind")
+	}
+	if n.ZooKeeperACL {
+		names = append(names, "acl")
+	}
+	return names
+}
+
+// WithoutZooKeeper returns the subtree for a file without the field zookeeper, which the commands
+// of releases up to 0.7 refuse.
+func (src Source) WithoutZooKeeper() Source {
+	return func(after string) ([]Node, bool, error) {
+		page, more, err := src(after)
+		for i := range page {
+			page[i].ZooKeeperKind, page[i].ZooKeeperACL = false, false
+		}
+		return page, more, err
+	}
 }
 
 func isText(data []byte) bool { return utf8.Valid(data) && bytes.IndexByte(data, 0) < 0 }
