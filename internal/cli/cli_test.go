@@ -57,6 +57,11 @@ func TestMain(m *testing.M) {
 func startMember(t *testing.T) string { return startMemberWith(t, watch.Limits{}) }
 
 func startMemberWith(t *testing.T, history watch.Limits) string {
+	url, _ := serveMember(t, history)
+	return url
+}
+
+func serveMember(t *testing.T, history watch.Limits) (string, *member.Member) {
 	log := slog.New(slog.DiscardHandler)
 	m, err := member.Open(member.Config{
 		Name: "n1", Memory: true, Members: []peer.Member{{Name: "n1", Addr: "127.0.0.1:0"}}, Logger: log, History: history, JournalBytes: 4 << 20,
@@ -88,7 +93,7 @@ func startMemberWith(t *testing.T, history watch.Limits) string {
 	if r := execute(t.Context(), "", "status", "-e", url, "--wait", "healthy"); r.code != 0 {
 		t.Fatalf("the member is not healthy:\n%s%s", r.out, r.err)
 	}
-	return url
+	return url, m
 }
 
 // result is the output and exit code of a command.

@@ -279,3 +279,14 @@ func describeMoment(at string, zxid op.Zxid) string {
 	}
 	return fmt.Sprintf("zxid %d", zxid)
 }
+
+// nodeExists returns a function that reports whether there is a node that the caller may read.
+func nodeExists(ctx context.Context, a *command.Invocation) func(path string) (bool, error) {
+	return func(path string) (bool, error) {
+		res, err := (&subtreeReader{a: a}).read(ctx, &op.Exists{Path: path}, op.Eventual)
+		if errors.Is(err, coord.ErrDenied) {
+			return false, nil
+		}
+		return err == nil && res.Stat != nil, err
+	}
+}

@@ -247,7 +247,9 @@ func (o *importFlags) compare(ctx context.Context, a *command.Invocation, root, 
 
 // checkRecipes refuses a plan that bypasses a recipe. With --force or --dry-run, it only prints a note.
 func (o *importFlags) checkRecipes(ctx context.Context, a *command.Invocation, root string, plan *treefile.Plan) error {
-	err := plan.CheckRecipes(nodeExists(ctx, a))
+	err := plan.CheckRecipes(func(o op.Op) (*op.Result, error) {
+		return (&subtreeReader{a: a}).read(ctx, o, op.Eventual)
+	})
 	switch bypass, ok := errors.AsType[*treefile.RecipeError](err); {
 	case err == nil:
 	case !ok:
@@ -263,17 +265,6 @@ func (o *importFlags) checkRecipes(ctx context.Context, a *command.Invocation, r
 		}
 	}
 	return nil
-}
-
-// nodeExists returns a function that reports whether there is a node that the caller may read.
-func nodeExists(ctx context.Context, a *command.Invocation) func(path string) (bool, error) {
-	return func(path string) (bool, error) {
-		res, err := (&subtreeReader{a: a}).read(ctx, &op.Exists{Path: path}, op.Eventual)
-		if errors.Is(err, coord.ErrDenied) {
-			return false, nil
-		}
-		return err == nil && res.Stat != nil, err
-	}
 }
 
 // notApplied returns the error for a step that failed after others were done.

@@ -2,6 +2,7 @@ package past
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"iter"
@@ -95,6 +96,29 @@ func (t *Tree) Scan(ctx context.Context, path string, f func(x *history.Record, 
 		f(x, t.deletion.took(x))
 		return nil
 	})
+}
+
+// Former returns an older node at a path, or nil if none is known. It doesn't move the window, so a
+// path outside of that takes a scan.
+func (t *Tree) Former(ctx context.Context, path string) (n *op.Node, err error) {
+	if w := t.window.byPath[path]; w != nil && w.ref != nil {
+		old, err := t.old(ctx, w)
+		return &old.Node, err
+	}
+	if op.Within(path, t.root) && t.window.spans(path) {
+		return nil, nil
+	}
+
+	err = t.scan(ctx, path, false, func(x *history.Record, _ history.Ref, visible bool) error {
+		if visible && x.Type != op.Created {
+			n = &op.Node{Path: path, Data: slices.Clone(x.Data), Stat: x.Stat}
+		}
+		return nil
+	})
+	if errors.Is(err, &op.Error{Code: op.HistoryGone}) { // the tree itself may still be complete
+		err = nil
+	}
+	return n, err
 }
 
 // Root returns the path of the tree's top node.

@@ -108,6 +108,10 @@ func (w *window) from(after string) []*oldVersion {
 	return w.sorted[i:]
 }
 
+func (w *window) spans(path string) bool {
+	return comparePaths(path, w.after) > 0 && (w.until == "" || comparePaths(path, w.until) <= 0)
+}
+
 func (w *window) sort() {
 	w.sorted = slices.SortedFunc(maps.Values(w.byPath), func(a, b *oldVersion) int { return comparePaths(a.path, b.path) })
 }

@@ -17,8 +17,6 @@ import (
 
 func (w *walk) visitConfig(e *past.Entry) error {
 	switch versions := appconfig.HistoryOf(w.in.node); {
-	case w.in.plain:
-		return w.plain(e)
 	case w.in.newer:
 		return w.forced(e)
 	case !w.in.entered:
@@ -66,8 +64,7 @@ func (w *walk) enterConfig(e *past.Entry) error {
 		old = e.Old
 	}
 	w.in.entered = true
-	w.in.plain = !slices.ContainsFunc([]*treefile.Node{now, old}, func(n *treefile.Node) bool { return n != nil && appconfig.IsVersion(n.Data) })
-	if w.in.plain || w.in.newer {
+	if w.in.newer {
 		return w.visitConfig(e)
 	}
 	values, err := w.values(e)

@@ -83,8 +83,7 @@ func (w *walk) enterQueue(e *past.Entry) (ok bool, err error) {
 		return false, err
 	}
 	q, err := queue.New(w.reader(), op.Base(w.in.node))
-	// Other programs keep plain nodes at such paths, and a queue can't have every name.
-	w.in.plain = err != nil || (w.in.newer && !w.exists(w.in.node+queuenode.Items))
+	w.in.plain = err != nil // a queue can't have every name
 	w.in.queue = queueState{Queue: q, existed: now != nil}
 	if now != nil {
 		w.in.queue.limits = now.Data

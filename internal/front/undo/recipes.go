@@ -53,9 +53,9 @@ func kindOf(dir string) (k kind, ok bool) {
 	case historyDir + discovery.Dir:
 		return kind{"service", "", (*walk).visitOverride}, true
 	case recipe.LocksDir, historyDir + recipe.LocksDir:
-		return kind{"lock", "", (*walk).visitLock}, true
+		return kind{"lock", "", (*walk).leaveToSessions}, true
 	case recipe.ElectionsDir, historyDir + recipe.ElectionsDir:
-		return kind{"election", "", (*walk).visitLock}, true
+		return kind{"election", "", (*walk).leaveToSessions}, true
 	case barrier.DoublesDir:
 		return kind{"double barrier", "", (*walk).leaveToSessions}, true
 	}
@@ -92,6 +92,42 @@ func instanceOf(e *past.Entry) instance {
 		r.ended = e.Deleted
 	}
 	return r
+}
+
+// recognise makes the recipe of an entry the current one, if it has one.
+func (w *walk) recognise(e *past.Entry) error {
+	r := instanceOf(e)
+	if r.node == "" || r.node == w.ownData {
+		return nil
+	}
+
+	if !op.Within(r.node, historyDir) { // only recipes write there
+		if is, err := treefile.IsRecipe(r.node, w.versions); !is {
+			w.ownData = r.node
+			return err
+		}
+	}
+	w.in = r
+	return nil
+}
+
+// versions is a treefile.Lookup. A lock's history counts only while it exists: without it, the lock
+// has no clients, and each plain node in /locks would take a scan of the journal.
+func (w *walk) versions(path string) (all []op.Node, err error) {
+	if now, err := w.Tree.Current(path); err != nil {
+		all = append(all, op.Node{Path: path})
+	} else if now != nil {
+		all = append(all, now.Node)
+	}
+	if op.Within(path, historyDir) {
+		return all, nil
+	}
+
+	old, err := w.Tree.Former(w.ctx, path)
+	if old != nil {
+		all = append(all, *old)
+	}
+	return all, err
 }
 
 // succeeds reports whether an entry belongs to a later recipe with the same name. Only the items of two queues fit together.
@@ -179,19 +215,12 @@ func (w *walk) leaveToSessions(e *past.Entry) error {
 	return w.protect(e)
 }
 
-// visitLock is for locks and elections. Other programs keep plain nodes at such paths, which have no record of past holders.
-func (w *walk) visitLock(e *past.Entry) error {
-	_, participant := locknode.Number(op.Base(e.Path))
-	lingered := participant && e.Old != nil && e.Old.Stat.Kind == op.TTL // it could get ahead of a holder
-	if op.Within(e.Path, historyDir) || w.exists(historyDir+w.in.node) || lingered {
-		return w.leaveToSessions(e)
-	}
-	return w.plain(e)
-}
-
 // servesLock reports whether an entry belongs to a lock or election with a path of its own. Such a directory may also have plain nodes,
 // so only two kinds count: the directory of a running term, and a node that keeps the lock closed, or would if it came back.
 func (w *walk) servesLock(e *past.Entry) bool {
+	if lingered(e) {
+		return true
+	}
 	if locknode.Blocks(op.Base(e.Path)) {
 		now, _ := w.Tree.Current(e.Path) // plain handles the error
 		if n := cmp.Or(e.Old, now); n != nil && n.Stat.Kind == op.TTL {
@@ -203,6 +232,15 @@ func (w *walk) servesLock(e *past.Entry) bool {
 	}
 	now, _ := w.Tree.Current(e.Path) // plain handles the error
 	return now != nil && w.view.Read(&op.Term{Dir: e.Path, Token: now.Stat.Mzxid}, []op.Identity{op.Super}).Err == nil
+}
+
+// lingered reports whether an entry had outlived its session in a lock or election with a name.
+// Even if the history is gone, it must not come back, because it could get ahead of a holder.
+func lingered(e *past.Entry) bool {
+	name := op.Base(e.Path)
+	named := op.Within(e.Path, recipe.LocksDir) || op.Within(e.Path, recipe.ElectionsDir)
+	participant := locknode.Family(name) != "" || locknode.Slots(name) > 0
+	return named && participant && e.Old != nil && e.Old.Stat.Kind == op.TTL
 }
 
 // leaveLockNode is leaveToSessions for one such entry.

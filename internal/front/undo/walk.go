@@ -37,11 +37,12 @@ type walk struct {
 //   - lacksParent is set again whenever the first step is planned.
 //   - scanCache only saves scans, which a lookup repeats if it finds nothing.
 type position struct {
-	after  string // the last path that was visited
-	ended  bool
-	open   []frame  // parents of that path with work that follows their subtree; the highest first
-	barred string   // no node can come back at or below this path; may be ""
-	in     instance // the recipe of that path
+	after   string // the last path that was visited
+	ended   bool
+	open    []frame  // parents of that path with work that follows their subtree; the highest first
+	barred  string   // no node can come back at or below this path; may be ""
+	in      instance // the recipe of that path
+	ownData string   // the latest node in a recipes' directory that is no recipe
 }
 
 func (p position) clone() position {
@@ -150,7 +151,9 @@ func (w *walk) visit(e *past.Entry) error {
 		return nil
 	}
 	if w.in.node == "" {
-		w.in = instanceOf(e)
+		if err := w.recognise(e); err != nil {
+			return err
+		}
 	}
 	if w.in.node == "" && w.servesLock(e) {
 		return w.leaveLockNode(e)

@@ -1,6 +1,7 @@
 package treefile
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -9,25 +10,24 @@ import (
 )
 
 // recipeKind describes the recipes in one directory.
-type recipeKind struct{ what, mark, instead string }
+type recipeKind struct{ what, instead string }
 
 const withoutLocks = "a smaller subtree, or a file without the nodes of locks and elections"
 
-// recipes has the directories of the recipes whose persistent nodes must agree with each other, or must never go back. Other
-// programs keep plain nodes at such paths, like Kafka below /config, so a recipe's node counts only if its mark exists too.
+// recipes has the directories of the recipes whose persistent nodes must agree with each other, or must never go back.
 var recipes = map[string]recipeKind{
-	"config":          {"configuration", "%s/.history", "coord config set APP -f FILE, or coord config rollback"},
-	"queues":          {"queue", "%s/items", "coord queues push, limits or rm"},
-	"locks":           {"lock", "/history%s", withoutLocks},
-	"elections":       {"election", "/history%s", withoutLocks},
-	"counters":        {"counter", "%s", "coord counters set or rm"},
-	"latches":         {"latch", "%s", "coord latches set, count or rm"},
-	"double-barriers": {"double barrier", "%s", "coord barrier"},
-	"once":            {"job", "%s", "coord once"},
-	"fences":          {"fence register", "%s", "POST /v1/fence/NAME"},
+	"config":          {"configuration", "coord config set APP -f FILE, or coord config rollback"},
+	"queues":          {"queue", "coord queues push, limits or rm"},
+	"locks":           {"lock", withoutLocks},
+	"elections":       {"election", withoutLocks},
+	"counters":        {"counter", "coord counters set or rm"},
+	"latches":         {"latch", "coord latches set, count or rm"},
+	"double-barriers": {"double barrier", "coord barrier"},
+	"once":            {"job", "coord once"},
+	"fences":          {"fence register", "POST /v1/fence/NAME"},
 }
 
-// recipe is the recipe that a path belongs to, if its mark exists.
+// recipe is the recipe that a path belongs to, if IsRecipe agrees.
 type recipe struct {
 	recipeKind
 	node string // such as /queues/jobs
@@ -43,8 +43,7 @@ func recipeOf(path string) (r recipe, ok bool) {
 	return r, ok && (r.hasHolders() || !strings.HasPrefix(path, "/history/"))
 }
 
-func (r recipe) hasHolders() bool   { return strings.HasPrefix(r.mark, "/history") }
-func (r recipe) markPath() string   { return fmt.Sprintf(r.mark, r.node) }
+func (r recipe) hasHolders() bool   { return r.in("/locks") || r.in("/elections") }
 func (r recipe) in(dir string) bool { return op.Parent(r.node) == dir }
 func (r recipe) String() string     { return fmt.Sprintf("the %s %.200s", r.what, op.Base(r.node)) }
 
@@ -59,8 +58,19 @@ func (e *RecipeError) Error() string { return fmt.Sprintf("%.200s belongs to %s"
 
 // CheckRecipes returns a *RecipeError if the plan changes more than the settings of a recipe that exists. An older copy of its
 // nodes would make a version count twice, bring back acknowledged items, or lower a token. A plan may create a whole recipe, so that
-// it can be copied. Any other error is that of exists, which reports whether there is a node.
-func (p *Plan) CheckRecipes(exists func(path string) (bool, error)) error {
+// it can be copied. Any other error is that of read.
+func (p *Plan) CheckRecipes(read func(op.Op) (*op.Result, error)) error {
+	current := func(path string) ([]op.Node, error) {
+		switch res, err := read(&op.Get{Path: path}); {
+		case err == nil:
+			return []op.Node{{Path: path, Data: res.Data, Stat: *res.Stat}}, nil
+		case errors.Is(err, &op.Error{Code: op.NoNode}), errors.Is(err, &op.Error{Code: op.Denied}):
+			return nil, nil
+		default:
+			return nil, err
+		}
+	}
+
 	plain := map[string]bool{}
 	for _, c := range p.Changes {
 		r, ok := recipeOf(c.Path)
@@ -69,15 +79,16 @@ func (p *Plan) CheckRecipes(exists func(path string) (bool, error)) error {
 		}
 		bypass := &RecipeError{c.Path, r.String(), r.instead}
 		// A delay finds its item by their common czxid, so in a copy it would delay all items.
-		if r.in(queuenode.Dir) && c.Old == nil && strings.HasPrefix(c.Path, r.node+queuenode.Claims+"/"+queuenode.PushDelay) {
+		if r.in(queuenode.Dir) && c.Old == nil && c.New.Stat.Kind == op.TTL &&
+			strings.HasPrefix(c.Path, r.node+queuenode.Claims+"/"+queuenode.PushDelay) {
 			bypass.Instead = "a file from coord export --for-restore, because this one doesn't say which items are delayed"
 			return bypass
 		}
-		if plain[r.node] || (c.Old == nil && op.Within(r.markPath(), c.Path) && c.Path == r.node) {
+		if plain[r.node] || (c.Old == nil && !r.hasHolders() && c.Path == r.node) {
 			plain[r.node] = true
 			continue
 		}
-		switch marked, err := exists(r.markPath()); {
+		switch marked, err := IsRecipe(r.node, current); {
 		case err != nil:
 			return err
 		case marked:

@@ -353,20 +353,28 @@ func TestDetails(t *testing.T) {
 // TestRecipes: a file changes only ACLs and quotas of a recipe that exists.
 func TestRecipes(t *testing.T) {
 	c := newCluster(t)
+	c.load("/", `{config/app: '{"version":1}', queues/q/claims: a, config/own: '{"version":1}', counters/own: a}`, false)
 	c.load("/", "{config/app/.history/1: a, config/app/k: a, config/topics/t: a, queues/q/items/50-1: a, queues/plain: a, "+
 		"history/locks/l/t-1: a, locks/plain/x: a, counters/c: 5, fences/f: 5, historyx/locks/l: a}", false)
 	for text, want := range map[string]string{
 		"config/app/k: b": "the configuration app", "config/app: b": "the configuration app", "queues/q/items/50-0: a": "the queue q",
 		"locks/l/min-hold: a": "the lock l", "history/locks/l/t-1: b": "the lock l", "counters/c: 4": "the counter c",
-		"fences/f: 4": "the fence register f", "PRUNE": "the queue q", "queues/copy/claims/due-1: a": "the queue copy",
+		"fences/f: 4": "the fence register f", "PRUNE": "the queue q", "queues/copy/claims/due-1: {ttl: 1h}": "the queue copy",
 		"config/app/k: {acl: 'user:a:r', quota: {hard_count: 5}}": "", "config/topics/t: b": "", "queues/plain: b": "", "locks/plain/x: b": "",
+		"config/own: b": "", "counters/own: b": "",
 		"queues/copy/items/50-1: a": "", "counters/new: 1": "", "historyx/locks/l: b": "", "history/counters/c: a": "",
 	} {
 		p, err := c.plan("/", strings.Replace(text, "PRUNE", "queues/plain: a", 1), text == "PRUNE")
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = p.CheckRecipes(func(path string) (bool, error) { _, ok := c.m.View().Usage(path); return ok, nil })
+		err = p.CheckRecipes(func(o op.Op) (*op.Result, error) {
+			res := c.m.View().Read(o, c.auth)
+			if res.Err != nil {
+				return nil, res.Err
+			}
+			return &res, nil
+		})
 		if e, _ := errors.AsType[*RecipeError](err); (err == nil) != (want == "") || (e != nil && e.Recipe != want) {
 			t.Errorf("%s: %v", text, err)
 		} else if e != nil && strings.Contains(e.Instead, "--for-restore") != strings.Contains(text, "due-") {

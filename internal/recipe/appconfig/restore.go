@@ -6,12 +6,6 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// IsVersion reports whether a commit has written this data of a node in Dir. Other programs keep plain nodes there, as Kafka does.
-func IsVersion(data []byte) bool {
-	v, _ := parseRecord(data, 0, 0)
-	return v.Number > 0
-}
-
 // HistoryOf returns the directory with the versions of the application whose node is at dir.
 func HistoryOf(dir string) string { return historyOf(dir) }
 

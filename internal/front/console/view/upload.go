@@ -73,12 +73,14 @@ func Import(ctx context.Context, x handler.Request, in *Upload) (*Difference, er
 	if err != nil {
 		return nil, err
 	}
-	exists := func(path string) (bool, error) {
-		_, exists := x.State().Usage(path)
-		return exists && x.State().Access().Allows(path, x.Auth(), op.Read), nil
-	}
 	plan.Fit(x.State().Level())
-	err = plan.CheckRecipes(exists)
+	err = plan.CheckRecipes(func(o op.Op) (*op.Result, error) {
+		res := x.State().Read(o, x.Auth())
+		if res.Err != nil {
+			return nil, res.Err
+		}
+		return &res, nil
+	})
 	if bypass, ok := errors.AsType[*treefile.RecipeError](err); ok {
 		return nil, op.Errorf(op.BadRequest, "%v, which an upload would bypass; nothing was changed. Use %s", bypass, bypass.Instead)
 	}

@@ -1,0 +1,68 @@
+package treefile
+
+import (
+	"encoding/json"
+	"slices"
+	"strconv"
+
+	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
+	"github.com/coord-kv/coord/op"
+)
+
+// Lookup returns the versions of the node at path that count: the current one, and for an undo also
+// the old one. A missing node has none.
+type Lookup func(path string) ([]op.Node, error)
+
+// IsRecipe reports whether a node such as /queues/jobs is that of a recipe whose nodes an import or
+// undo can't treat as plain data. The path doesn't tell, because other programs keep their own nodes
+// in the same directories, like Kafka below /config. The error is that of lookup.
+func IsRecipe(node string, lookup Lookup) (_ bool, err error) {
+	has := func(path string, matches func(op.Node) bool) bool {
+		var versions []op.Node
+		if err == nil {
+			versions, err = lookup(path)
+		}
+		return slices.ContainsFunc(versions, matches)
+	}
+
+	is := false
+	switch op.Parent(node) {
+	case "/config":
+		is = has(node, withNumber("version")) && has(node+"/.history", anyNode)
+	case queuenode.Dir: // a user may have created the queue's node, or deleted its claims
+		is = has(node+queuenode.Items, anyNode) &&
+			(has(node+queuenode.Claims, anyNode) || has(node, withNumber("max_items")))
+	case "/locks", "/elections":
+		is = has(locknode.HistoryDir+node, anyNode)
+	case "/counters", "/latches", "/fences":
+		is = has(node, isNumber)
+	case "/double-barriers":
+		is = has(node+"/members", isEmpty) || has(node+"/ready", isNumber) ||
+			has(node+"/present", ofKind(op.Container))
+	case "/once":
+		is = has(node+"/last", withNumber("token")) || has(node+"/period", ofKind(op.TTL)) ||
+			has(node+"/run", ofKind(op.Ephemeral))
+	}
+	return is, err
+}
+
+func anyNode(op.Node) bool   { return true }
+func isEmpty(n op.Node) bool { return len(n.Data) == 0 }
+
+func isNumber(n op.Node) bool {
+	_, err := strconv.ParseInt(string(n.Data), 10, 64)
+	return err == nil
+}
+
+func ofKind(kind op.NodeKind) func(op.Node) bool {
+	return func(n op.Node) bool { return n.Stat.Kind == kind }
+}
+
+// withNumber matches a JSON object that has a number in this field.
+func withNumber(field string) func(op.Node) bool {
+	return func(n op.Node) bool {
+		var object map[string]json.RawMessage
+		return json.Unmarshal(n.Data, &object) == nil && isNumber(op.Node{Data: object[field]})
+	}
+}
