@@ -173,7 +173,7 @@ func TestUndoThroughRecipes(t *testing.T) {
 		undo /config --to 1 --force => - /config/pay/c  "3"\n~ /config/pay/a  "2" -> "1"\n.*as a new version
 		config history pay => 3 [^\n]*coord undo[^\n]*back to zxid 1
 		rm /config/pay/b
-		undo /config/pay --deleted 4 -o json => ^\{"changes":\[\{"path":"/config/pay/b","change":"create","details":\["\\"2\\""\]\}\]\}\n
+		undo /config/pay --deleted 4 -o json => ^\{"changes":\[\{"path":"/config/pay/b","change":"create","details":\["\\"2\\""\]\},\{"path":"/config/pay","change":"change"
 		config get pay b => ^2
 		queues limits jobs --items 20000 --attempts 7
 		queues push jobs same

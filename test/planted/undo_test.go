@@ -39,6 +39,12 @@ func init() {
 		{"undo-period-unlinked", "a job runs again in the period that has come back", []edit{
 			{"internal/recipe/once/restore.go", `s.record.Token = token`, `_ = token`},
 		}, "internal/front/undo:TestSeeds/once"},
+		{"undo-zookeeper-forgotten", "the journal doesn't record that an ACL covers only its node", []edit{
+			{"fsm/replaced.go", `return x.delayed, x.ownACL`, `return x.delayed, false`},
+		}, "internal/cli:TestRoundTrip"},
+		{"undo-json-is-configuration", "an application's JSON in /config counts as a configuration", []edit{
+			{"internal/protocol/treefile/recognise.go", ` && has(node+"/.history", anyNode)`, ``},
+		}, "internal/front/undo:TestListsAllChanges"},
 		{"secret-acl-within-txn", "an old value has the ACL that its transaction has set", []edit{
 			{"fsm/replaced.go", `r.ACL = before.aclOf(r.Path, old)`, ``},
 		}, "internal/cluster/journal"},

@@ -141,8 +141,8 @@ func noteCopies(ctx context.Context, a *command.Invocation, path string) {
 		warn(a, "each configuration keeps its own versions in %s/APP/.history, which its readers still see; delete that subtree, and erase the history again", appconfig.Dir)
 	case op.Parent(app) == appconfig.Dir:
 		erase := "coord history clear " + command.Pasteable(app)
-		switch found, err := nodeExists(ctx, a)(versions); {
-		case found || err != nil:
+		switch res, err := (&subtreeReader{a: a}).read(ctx, &op.Exists{Path: versions}, op.Eventual); {
+		case err == nil && res.Stat != nil, err != nil && !errors.Is(err, coord.ErrDenied):
 			warn(a, "the configuration keeps its own versions, which coord config history still shows; to erase them: coord rm -R %s && %s", command.Pasteable(versions), erase)
 		case path != app:
 			warn(a, "the history of the configuration's versions may have the value too; to erase it: %s", erase)
@@ -278,15 +278,4 @@ func describeMoment(at string, zxid op.Zxid) string {
 		return fmt.Sprintf("%s (zxid %d)", localTime(t), zxid)
 	}
 	return fmt.Sprintf("zxid %d", zxid)
-}
-
-// nodeExists returns a function that reports whether there is a node that the caller may read.
-func nodeExists(ctx context.Context, a *command.Invocation) func(path string) (bool, error) {
-	return func(path string) (bool, error) {
-		res, err := (&subtreeReader{a: a}).read(ctx, &op.Exists{Path: path}, op.Eventual)
-		if errors.Is(err, coord.ErrDenied) {
-			return false, nil
-		}
-		return err == nil && res.Stat != nil, err
-	}
 }

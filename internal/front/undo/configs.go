@@ -24,6 +24,7 @@ func (w *walk) visitConfig(e *past.Entry) error {
 	case !op.Within(e.Path, versions):
 		return w.visitOther(e)
 	case op.Parent(e.Path) != versions:
+		w.in.versionsBack = true
 		return w.plain(e)
 	}
 	values, err := w.peek(e.Path) // no reader may find a version without them
@@ -163,6 +164,16 @@ func (w *walk) commitValues() error {
 		return nil
 	}
 	w.note("%s gets its old values as a new version", &w.in)
+	// The commit reports its own error. In a plan, the steps before it may yet remove the cause.
+	ops, _ := appconfig.New(w.reader()).Planned(w.ctx, op.Base(app.Path), change)
+	if versions := appconfig.HistoryOf(app.Path); w.in.versionsBack {
+		ops = slices.DeleteFunc(ops, func(o op.Op) bool {
+			x, ok := o.(*op.Create)
+			return ok && x.Path == versions
+		})
+	}
+	w.showOps("for the new version", ops...)
+
 	w.part.act = func(ctx context.Context) error {
 		_, err := appconfig.New(w.Conn).Commit(ctx, op.Base(app.Path), change)
 		return err

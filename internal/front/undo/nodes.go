@@ -109,7 +109,13 @@ func (w *walk) change(c *treefile.Change) {
 	if c.Empty() {
 		return
 	}
-	w.do(c.Ops(c.Path == w.Tree.Root())...)
+
+	parents := c.Old == nil && (c.Path == w.Tree.Root() || w.in.partial)
+	if parents {
+		w.showParents(c.Path)
+	}
+	w.do(c.Ops(parents)...)
+
 	later := frame{path: c.Path}
 	if c.Old == nil || c.Old.Quota != n.Quota {
 		later.quota = n.Quota

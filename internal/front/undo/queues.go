@@ -26,6 +26,7 @@ type queueState struct {
 
 	pushed, skipped, newer int        // items
 	span                   queue.Span // of the pushed items
+	ledgerListed           bool
 
 	// About the current step.
 	ledger     *queue.Ledger // nil if it wasn't read yet
@@ -105,7 +106,7 @@ func (w *walk) restoreDirectory(e *past.Entry) error {
 		switch {
 		case quota.Path != e.Path || e.Deleted == 0 || e.Old.Quota == op.Quota{} || e.Old.Quota == quota.Quota:
 		case w.exists(e.Path):
-			w.do(quota)
+			w.setQuota(quota)
 		default:
 			e.Old.Quota = quota.Quota
 		}
@@ -133,7 +134,7 @@ func (w *walk) restoreLimits(e *past.Entry) error {
 	q.limits = e.Old.Data
 	for _, quota := range q.Quotas(q.limits) {
 		if w.exists(quota.Path) {
-			w.do(quota)
+			w.setQuota(quota)
 		}
 	}
 	if w.rollback {
@@ -229,6 +230,7 @@ func (w *walk) dropLeftovers(e *past.Entry, id string) error {
 		inUse := role != queue.FirstDelay && (w.exists(e.Path) || n.Stat.Mzxid > e.Deleted)
 		if !inUse && w.markUsed(n.Path) {
 			w.part.first = append(w.part.first, &op.Delete{Path: n.Path, If: op.Cond{Version: op.AnyVersion, Mzxid: n.Stat.Mzxid}})
+			w.show("delete", n.Path, "of an item that gets a new id")
 		}
 	}
 	return err
@@ -254,9 +256,11 @@ func (w *walk) setAside(e *past.Entry, id string) error {
 	}
 	free := func(path string) bool { return !w.exists(path) && !w.used[path] }
 	ops := w.in.queue.SettingAsideAgain(queue.Old{ID: id, Data: e.Old.Data, ACL: e.Old.OwnACL()}, about, free)
-	w.markUsed(ops[0].(*op.Create).Path)
+	path := ops[0].(*op.Create).Path
+	w.markUsed(path)
 	w.do(ops...)
-	w.show("create", e.Path, treefile.Preview(e.Old.Data))
+	w.show("create", path, treefile.Preview(e.Old.Data))
+	w.showOps("why the item has failed", ops...)
 	return nil
 }
 
@@ -301,8 +305,13 @@ func (w *walk) recordPushes() {
 	} else {
 		s.CreatedBy, s.Last = w.Tree.Zxid, w.Tree.UpTo()
 	}
-	w.do(q.ledger.Adding(s))
-	q.unrecorded = false
+
+	record := q.ledger.Adding(s)
+	w.do(record)
+	if !q.ledgerListed {
+		w.showOps("records which items are back", record)
+	}
+	q.unrecorded, q.ledgerListed = false, true
 }
 
 func (w *walk) leaveQueue() {

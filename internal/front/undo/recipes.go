@@ -3,6 +3,7 @@ package undo
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"strconv"
 	"strings"
@@ -53,9 +54,9 @@ func kindOf(dir string) (k kind, ok bool) {
 	case historyDir + discovery.Dir:
 		return kind{"service", "", (*walk).visitOverride}, true
 	case recipe.LocksDir, historyDir + recipe.LocksDir:
-		return kind{"lock", "", (*walk).leaveToSessions}, true
+		return kind{"lock", "", (*walk).visitLock}, true
 	case recipe.ElectionsDir, historyDir + recipe.ElectionsDir:
-		return kind{"election", "", (*walk).leaveToSessions}, true
+		return kind{"election", "", (*walk).visitLock}, true
 	case barrier.DoublesDir:
 		return kind{"double barrier", "", (*walk).leaveToSessions}, true
 	}
@@ -68,11 +69,13 @@ type instance struct {
 	node    string  // such as /queues/jobs; "" outside of recipes
 	entered bool    // the walk has visited an entry of it
 	plain   bool    // its remaining entries are plain nodes
+	partial bool    // only some of its nodes come back, so their parents may be missing
 	newer   bool    // it didn't exist at the zxid of a state
 	ended   op.Zxid // of its first deletion, if the undo has several; see succeeds
 
-	queue  queueState
-	values []*past.Entry // of a configuration, for a commit after its last entry
+	queue        queueState
+	values       []*past.Entry // of a configuration, for a commit after its last entry
+	versionsBack bool          // the undo has restored the directory of its versions
 }
 
 func instanceOf(e *past.Entry) instance {
@@ -213,6 +216,21 @@ func (w *walk) leaveToSessions(e *past.Entry) error {
 		return nil
 	}
 	return w.protect(e)
+}
+
+// visitLock restores only the persistent nodes that an application keeps in a lock or election.
+func (w *walk) visitLock(e *past.Entry) error {
+	if e.Old == nil || e.Old.Stat.Kind != op.Persistent || op.Within(e.Path, historyDir) {
+		return w.leaveToSessions(e)
+	}
+
+	lockWithData := e.Path == w.in.node && op.Parent(e.Path) == recipe.LocksDir && len(e.Old.Data) > 0
+	if w.servesLock(e) || (w.exists(historyDir+e.Path) && !lockWithData) {
+		return w.leaveToSessions(e)
+	}
+
+	w.in.partial = true
+	return w.plain(e)
 }
 
 // servesLock reports whether an entry belongs to a lock or election with a path of its own. Such a directory may also have plain nodes,
@@ -387,6 +405,10 @@ func (w *walk) resumePeriod(e *past.Entry, last *treefile.Node) error {
 		return n.Creation(false)
 	}
 	newLast, newPeriod := creation(last), creation(&period)
+	var run once.Record
+	if record != nil && json.Unmarshal(record.Data, &run) == nil && run.Token == e.Created {
+		w.show("change", record.Path, "gets the token of the period")
+	}
 	w.part.act = func(ctx context.Context) error { return job.Resume(ctx, newPeriod, e.Created, newLast) }
 	return nil
 }

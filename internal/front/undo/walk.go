@@ -43,6 +43,7 @@ type position struct {
 	barred  string   // no node can come back at or below this path; may be ""
 	in      instance // the recipe of that path
 	ownData string   // the latest node in a recipes' directory that is no recipe
+	listed  listed
 }
 
 func (p position) clone() position {
@@ -176,10 +177,6 @@ func (w *walk) peek(dir string) (*past.Entry, error) {
 }
 
 func (w *walk) do(ops ...op.Op) { w.part.middle = append(w.part.middle, ops...) }
-
-func (w *walk) show(verb, path string, details ...string) {
-	w.part.changes = append(w.part.changes, Change{verb, path, details})
-}
 
 func (w *walk) exists(path string) bool {
 	_, ok := w.view.Usage(path)
