@@ -151,6 +151,13 @@ func (g *Globals) hasDefaultEndpoint() bool {
 // OutputsAnnotation is the annotation with additional output formats of a command.
 const OutputsAnnotation = "outputs"
 
+func checkUser(user string) error {
+	if name, _, more := strings.Cut(user, ":"); more { // the rest may be a password, so don't print it
+		return fmt.Errorf("--user %q contains a password; use only the name, and set COORD_PASSWORD", name)
+	}
+	return nil
+}
+
 func (g *Globals) check(c *cobra.Command) error {
 	forms := []string{"table", "json", "raw"}
 	if more := c.Annotations[OutputsAnnotation]; more != "" {
@@ -165,8 +172,8 @@ func (g *Globals) check(c *cobra.Command) error {
 	if g.Timeout <= 0 {
 		return fmt.Errorf("--timeout %s: it must be more than 0", g.Timeout)
 	}
-	if name, _, more := strings.Cut(g.User, ":"); more { // the rest may be a password, so don't print it
-		return fmt.Errorf("--user %q contains a password; use only the name, and set COORD_PASSWORD", name)
+	if err := checkUser(g.User); err != nil {
+		return err
 	}
 	if g.token != "" && !spec.IsToken(g.token) {
 		return fmt.Errorf("COORD_TOKEN is not a token: %s", spec.TokenForm)

@@ -292,6 +292,9 @@ func contextAdd(io Stdio) *cobra.Command {
 		if _, err := checkEndpoints(c, cx.Endpoints); err != nil {
 			return err
 		}
+		if err := checkUser(cx.User); err != nil {
+			return UsageError(c, err)
+		}
 		if cx.User != "" {
 			cx.Password = os.Getenv("COORD_PASSWORD")
 		} else if cx.TokenFile == "" {

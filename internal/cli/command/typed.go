@@ -7,6 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
 )
 
 // TypedLine is the command line as typed by the user, without the program's name. Proposed commands are made by
@@ -53,8 +56,13 @@ func noFlag(*pflag.Flag, string) {}
 // longestProposal is the maximum length of a proposed command in bytes. A longer one probably contains a large value.
 const longestProposal = 1000
 
-// command returns the words as a shell command, or "" if it would be too long.
+// command returns the words as a shell command, or "" if it would be too long or show credentials.
+// Masking them instead would propose a command that doesn't work.
 func (l TypedLine) command() string {
+	if l.hasCredentials() {
+		return ""
+	}
+
 	line := "coord"
 	for _, word := range l {
 		line += " " + Pasteable(word)
@@ -63,6 +71,36 @@ func (l TypedLine) command() string {
 		}
 	}
 	return line
+}
+
+// hasCredentials reports whether the line has a password or token. No flag takes one, but a line
+// with a mistake hasn't been checked yet, and may have flags that don't exist.
+func (l TypedLine) hasCredentials() bool {
+	for i, word := range l {
+		flag, value, joined := strings.Cut(word, "=")
+		if len(word) > len("-e") && strings.HasPrefix(word, "-e") {
+			flag, value = "-e", word[len("-e"):]
+		} else if !joined && i+1 < len(l) {
+			value = l[i+1]
+		}
+
+		if isCredential(flag, value) || spec.HideTokens(word) != word {
+			return true
+		}
+	}
+	return false
+}
+
+func isCredential(flag, value string) bool {
+	switch flag {
+	case "--user", "-u":
+		return strings.Contains(value, ":")
+	case "--endpoints", "-e": // create -e is followed by a path
+		return !strings.HasPrefix(value, "/") && endpoint.Redacted(value) != value
+	case "--token": // a number is a fencing token
+		return strings.Trim(value, "0123456789") != ""
+	}
+	return flag == "--password"
 }
 
 // Proposal returns a command with these names as arguments, quoted for a shell.
