@@ -77,8 +77,9 @@ prints a note: others can see the file partly applied. If it fails then, run it 
 A configuration, queue, lock, counter or other recipe that exists can get only another access control list or quota.
 For more, use the commands of the recipe.
 
-Exit code 2: the file is wrong or would bypass a recipe, and nothing was changed. 4: another client has changed a node
-since it was compared.`,
+Exit code 2: the file is wrong or would bypass a recipe, and nothing was changed. 4: since the comparison, another client
+has written a node that the import changes, or with --prune a value of the file. Not every change is noticed, so run
+concurrent imports under coord lock.`,
 		Example: "  coord import /app app.yaml --dry-run\n  coord import /app app.yaml --prune -y\n  coord export /app | coord import /copy -\n" +
 			"  consul kv export app/ | coord import / -\n  etcdctl get /app/ --prefix -w json | coord import / -",
 		Args: func(c *cobra.Command, args []string) error {

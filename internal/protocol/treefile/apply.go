@@ -61,7 +61,17 @@ func (p *Plan) Steps() (steps []Step) {
 	for i, s := range steps {
 		steps[i] = s.sequencesLast()
 	}
+
+	// The checks must not split an import whose changes fit into one transaction.
+	if len(steps) == 1 && used.Plus(CostOf(p.equal...)).Within(room) {
+		s := &steps[0]
+		s.ops, s.lines = slices.Concat(p.equal, s.ops), slices.Concat(make([]int, len(p.equal)), s.lines)
+	}
 	return steps
+}
+
+func (c *Change) unchanged() op.Cond {
+	return op.Cond{Version: c.Old.Stat.Version, Mzxid: c.Old.Stat.Mzxid}
 }
 
 func (c *Change) raise() op.Op { return &op.RaiseSequence{Path: c.Path, Next: c.New.NextSequence} }
@@ -86,9 +96,8 @@ func (c *Change) Ops(parents bool) (ops []op.Op) {
 	if c.Old == nil {
 		return append(ops, c.New.Creation(parents))
 	}
-	unchanged := op.Cond{Version: c.Old.Stat.Version, Mzxid: c.Old.Stat.Mzxid}
 	if c.New == nil {
-		return []op.Op{&op.Delete{Path: c.Path, If: unchanged}}
+		return []op.Op{&op.Delete{Path: c.Path, If: c.unchanged()}}
 	}
 	if c.ChangesACL() {
 		ops = append(ops, &op.SetACL{Path: c.Path, ACL: c.New.ACL, Version: c.Old.Stat.Aversion})
@@ -97,7 +106,7 @@ func (c *Change) Ops(parents bool) (ops []op.Op) {
 		ops = append(ops, &op.SetQuota{Path: c.Path, Quota: q})
 	}
 	if c.ChangesData() {
-		ops = append(ops, &op.Set{Path: c.Path, Data: c.New.Data, If: unchanged})
+		ops = append(ops, &op.Set{Path: c.Path, Data: c.New.Data, If: c.unchanged()})
 	}
 	return ops
 }

@@ -28,6 +28,7 @@ type Plan struct {
 	mode   Mode
 
 	replaced map[string]bool // the nodes whose covering ACL changes
+	equal    []op.Op         // checks of the values that stay
 }
 
 // Mode says what a plan does with the nodes that exist.
@@ -191,6 +192,12 @@ func (p *Plan) compare(old *Node, e *entry) error {
 	c.New.NextSequence = max(old.NextSequence, e.nextSequence)
 	if !c.Empty() {
 		p.Changes = append(p.Changes, c)
+	}
+
+	// Without these checks, two imports at once could leave the values of neither file. Other kinds
+	// of nodes are renewed or deleted all the time.
+	if p.mode == Prune && e.hasData && !c.ChangesData() && old.Stat.Kind == op.Persistent {
+		p.equal = append(p.equal, &op.Check{Path: c.Path, If: c.unchanged()})
 	}
 	return nil
 }

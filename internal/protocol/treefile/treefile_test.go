@@ -284,6 +284,7 @@ func TestConflicts(t *testing.T) {
 		{&op.Set{Path: "/x/gone", If: op.Always}},
 		{&op.Create{Path: "/x/gone/child"}},
 		{&op.Create{Path: "/x/new"}},
+		{&op.Set{Path: "/x/acl", If: op.Always}},
 		{&op.SetACL{Path: "/x/acl", ACL: op.OpenACL, Version: op.AnyVersion}},
 	} {
 		c := newCluster(t)
@@ -298,6 +299,31 @@ func TestConflicts(t *testing.T) {
 			t.Errorf("after %+v: %v", meanwhile[0], err)
 		}
 		c.expect("/x", before)
+	}
+}
+
+func TestEqualNodesThatAreNotChecked(t *testing.T) {
+	for _, test := range []struct {
+		name, busy string
+		prune      bool
+		txnOps     int64
+	}{
+		{"without pruning", "1", false, 10},
+		{"heartbeat", "{data: 1, kind: ttl, ttl: 1h}", true, 10},
+		{"no room for checks", "1", true, 2},
+	} {
+		c := newCluster(t)
+		c.load("/x", "{a: 1, b: 1, busy: "+test.busy+"}", false)
+		c.must(&op.SetLimits{Limits: op.Limits{TxnOps: test.txnOps}})
+		p, err := c.plan("/x", "{a: 2, b: 2, busy: "+test.busy+"}", test.prune)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		c.must(&op.Set{Path: "/x/busy", Data: []byte("1"), If: op.Always})
+		if err := c.apply(p); err != nil || len(p.Steps()) != 1 {
+			t.Errorf("%s: the import has %d steps and the error %v; want one that succeeds", test.name, len(p.Steps()), err)
+		}
 	}
 }
 
