@@ -175,7 +175,7 @@ func (r *roundTrip) grow(path string) {
 		r.run("", "quotas", "set", path, "--hard-count", "500")
 	}
 
-	for _, name := range []string{"items", "failed", "last", "period", "ready", "12-0000000003"} {
+	for _, name := range []string{"items", "failed", "last", "period", "12-0000000003"} {
 		if depth := op.Depth(path); depth < 4 && r.IntN(3*depth-3) == 0 {
 			r.grow(op.Join(path, name))
 		}

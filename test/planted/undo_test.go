@@ -43,7 +43,7 @@ func init() {
 			{"fsm/replaced.go", `return x.delayed, x.ownACL`, `return x.delayed, false`},
 		}, "internal/cli:TestRoundTrip"},
 		{"undo-json-is-configuration", "an application's JSON in /config counts as a configuration", []edit{
-			{"internal/protocol/treefile/recognise.go", ` && has(node+"/.history", anyNode)`, ``},
+			{"internal/protocol/treefile/recognise.go", ` && record.Bytes != nil`, ``},
 		}, "internal/front/undo:TestListsAllChanges"},
 		{"secret-acl-within-txn", "an old value has the ACL that its transaction has set", []edit{
 			{"fsm/replaced.go", `r.ACL = before.aclOf(r.Path, old)`, ``},

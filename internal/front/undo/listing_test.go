@@ -42,8 +42,8 @@ func TestListsAllChanges(t *testing.T) {
 				q.Push(ctx, nil, 0)
 			}
 			r.do(put("/queues/a/failed/99-0000000007/about", "{}"))
-r.remove("/queues/a")
-r.remove("/queues/b")
+			r.remove("/queues/a")
+			r.remove("/queues/b")
 			q, _ := queue.New(r.Guest(), "b")
 			q.Push(ctx, nil, 0)
 		},

@@ -76,6 +76,7 @@ type instance struct {
 	queue        queueState
 	values       []*past.Entry // of a configuration, for a commit after its last entry
 	versionsBack bool          // the undo has restored the directory of its versions
+	recordBack   bool          // it has restored the record of a job ahead of the period
 }
 
 func instanceOf(e *past.Entry) instance {
@@ -219,8 +220,12 @@ func (w *walk) leaveToSessions(e *past.Entry) error {
 }
 
 // visitLock restores only the persistent nodes that an application keeps in a lock or election.
+// A rollback leaves them alone if the lock exists, because its holder may be working with them.
 func (w *walk) visitLock(e *past.Entry) error {
-	if e.Old == nil || e.Old.Stat.Kind != op.Persistent || op.Within(e.Path, historyDir) {
+	if !w.in.entered {
+		w.in.partial = !w.rollback || !w.exists(w.in.node)
+	}
+	if !w.in.partial || e.Old == nil || e.Old.Stat.Kind != op.Persistent || op.Within(e.Path, historyDir) {
 		return w.leaveToSessions(e)
 	}
 
@@ -228,8 +233,6 @@ func (w *walk) visitLock(e *past.Entry) error {
 	if w.servesLock(e) || (w.exists(historyDir+e.Path) && !lockWithData) {
 		return w.leaveToSessions(e)
 	}
-
-	w.in.partial = true
 	return w.plain(e)
 }
 
@@ -374,6 +377,7 @@ func (w *walk) visitJob(e *past.Entry) error {
 	period, err := w.peek(op.Join(w.in.node, once.PeriodNode))
 	if err != nil || period == nil || period.Old == nil {
 		w.create(e.Old)
+		w.in.recordBack = true
 		return err
 	}
 	w.after = period.Path
@@ -389,7 +393,12 @@ func (w *walk) resumePeriod(e *past.Entry, last *treefile.Node) error {
 		return err
 	}
 	job, err := once.New(w.Conn, op.Base(w.in.node))
-	ranSince := w.exists(e.Path) || w.exists(op.Join(w.in.node, once.RunNode)) || (record != nil && record.Stat.Mzxid > e.Deleted)
+
+	// A record that an undo has restored is new too, but has an old token.
+	var run once.Record
+	oldRun := record != nil && json.Unmarshal(record.Data, &run) == nil && run.Token <= e.Created
+	endedSince := record != nil && record.Stat.Mzxid > e.Deleted && !oldRun
+	ranSince := w.exists(e.Path) || w.exists(op.Join(w.in.node, once.RunNode)) || endedSince
 	if period.Stat.TTL <= 0 || ranSince || err != nil {
 		if last != nil {
 			w.create(last)
@@ -405,8 +414,7 @@ func (w *walk) resumePeriod(e *past.Entry, last *treefile.Node) error {
 		return n.Creation(false)
 	}
 	newLast, newPeriod := creation(last), creation(&period)
-	var run once.Record
-	if record != nil && json.Unmarshal(record.Data, &run) == nil && run.Token == e.Created {
+	if oldRun && run.Token == e.Created && !w.in.recordBack {
 		w.show("change", record.Path, "gets the token of the period")
 	}
 	w.part.act = func(ctx context.Context) error { return job.Resume(ctx, newPeriod, e.Created, newLast) }

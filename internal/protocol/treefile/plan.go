@@ -27,8 +27,9 @@ type Plan struct {
 	limits op.Limits
 	mode   Mode
 
-	replaced map[string]bool // the nodes whose covering ACL changes
-	equal    []op.Op         // checks of the values that stay
+	have     map[string]*Node // the subtree as it was compared
+	replaced map[string]bool  // the nodes whose covering ACL changes
+	equal    []op.Op          // checks of the values that stay
 }
 
 // Mode says what a plan does with the nodes that exist.
@@ -61,14 +62,14 @@ func (f *File) Plan(root string, src Source, limits op.Limits, mode Mode) (*Plan
 		}
 		have[n.Path] = n
 	}
-	p := &Plan{root: root, limits: limits, mode: mode, Warnings: slices.Clone(f.lost)}
+	p := &Plan{root: root, limits: limits, mode: mode, have: have, Warnings: slices.Clone(f.lost)}
 	p.replaced = map[string]bool{}
 	p.deleteOthers(have, want, mode == Prune)
 	children := map[string]int32{}
 	for path := range want {
 		children[op.Parent(path)]++
 	}
-	var unknown []string
+	var unknown, jobs []string
 	for _, path := range slices.Sorted(maps.Keys(want)) {
 		e := want[path]
 		if e.unknownSequence {
@@ -76,6 +77,9 @@ func (f *File) Plan(root string, src Source, limits op.Limits, mode Mode) (*Plan
 		}
 		if have[path] == nil {
 			p.create(path, e, children[path])
+			if job := op.Parent(path); op.Parent(job) == "/once" && op.Base(path) == "period" && e.ttl > 0 {
+				jobs = append(jobs, op.Base(job))
+			}
 		} else if err := p.compare(have[path], e); err != nil {
 			return nil, err
 		}
@@ -83,6 +87,9 @@ func (f *File) Plan(root string, src Source, limits op.Limits, mode Mode) (*Plan
 	if len(p.Containers) > 0 {
 		p.Notes = append(p.Notes, "the file lists containers as plain nodes: "+some(p.Containers)+
 			". An import makes the parents of a lock persistent; any other container keeps its kind")
+	}
+	if len(jobs) > 0 { // a period finds the record of its run by its czxid
+		p.Warnings = append(p.Warnings, "an imported period of coord once counts as unfinished, so these jobs can run again: "+some(jobs))
 	}
 	if len(unknown) > 0 {
 		p.Warnings = append(p.Warnings, WarnOfUnknownSequences(some(unknown)))

@@ -12,7 +12,8 @@ import (
 // recipeKind describes the recipes in one directory.
 type recipeKind struct{ what, instead string }
 
-const withoutLocks = "a smaller subtree, or a file without the nodes of locks and elections"
+const withoutLocks = "a smaller subtree, or a file without the nodes of locks and elections; " +
+	"your own data in them needs coord import --force"
 
 // recipes has the directories of the recipes whose persistent nodes must agree with each other, or must never go back.
 var recipes = map[string]recipeKind{
@@ -61,6 +62,13 @@ func (e *RecipeError) Error() string { return fmt.Sprintf("%.200s belongs to %s"
 // it can be copied. Any other error is that of read.
 func (p *Plan) CheckRecipes(read func(op.Op) (*op.Result, error)) error {
 	current := func(path string) ([]op.Node, error) {
+		if n := p.have[path]; n != nil && !n.Unreadable() {
+			return []op.Node{n.Node}, nil
+		}
+		if op.Within(path, p.root) {
+			return nil, nil
+		}
+
 		switch res, err := read(&op.Get{Path: path}); {
 		case err == nil:
 			return []op.Node{{Path: path, Data: res.Data, Stat: *res.Stat}}, nil

@@ -1,6 +1,7 @@
 package treefile
 
 import (
+	"bytes"
 	"encoding/json"
 	"slices"
 	"strconv"
@@ -28,20 +29,20 @@ func IsRecipe(node string, lookup Lookup) (_ bool, err error) {
 
 	is := false
 	switch op.Parent(node) {
-	case "/config":
-		is = has(node, withNumber("version")) && has(node+"/.history", anyNode)
+	case "/config": // a user may have erased the versions, or overwritten the node
+		is = has(node, isVersion) || has(node+"/.history", anyNode)
 	case queuenode.Dir: // a user may have created the queue's node, or deleted its claims
 		is = has(node+queuenode.Items, anyNode) &&
-			(has(node+queuenode.Claims, anyNode) || has(node, withNumber("max_items")))
+			(has(node+queuenode.Claims, anyNode) || has(node, withFields("max_items")))
 	case "/locks", "/elections":
 		is = has(locknode.HistoryDir+node, anyNode)
 	case "/counters", "/latches", "/fences":
 		is = has(node, isNumber)
 	case "/double-barriers":
-		is = has(node+"/members", isEmpty) || has(node+"/ready", isNumber) ||
-			has(node+"/present", ofKind(op.Container))
+		is = has(node+"/members", isEmpty) || has(node+"/present", ofKind(op.Container)) ||
+			has(node+"/ready", isNumber) || has(node+"/ready", isEmpty) // as kazoo and Curator write it
 	case "/once":
-		is = has(node+"/last", withNumber("token")) || has(node+"/period", ofKind(op.TTL)) ||
+		is = has(node+"/last", withFields("token", "owner", "began")) || has(node+"/period", ofKind(op.TTL)) ||
 			has(node+"/run", ofKind(op.Ephemeral))
 	}
 	return is, err
@@ -59,10 +60,24 @@ func ofKind(kind op.NodeKind) func(op.Node) bool {
 	return func(n op.Node) bool { return n.Stat.Kind == kind }
 }
 
-// withNumber matches a JSON object that has a number in this field.
-func withNumber(field string) func(op.Node) bool {
+// withFields matches a JSON object that has at least these fields.
+func withFields(names ...string) func(op.Node) bool {
 	return func(n op.Node) bool {
 		var object map[string]json.RawMessage
-		return json.Unmarshal(n.Data, &object) == nil && isNumber(op.Node{Data: object[field]})
+		missing := func(name string) bool { return object[name] == nil }
+		return json.Unmarshal(n.Data, &object) == nil && !slices.ContainsFunc(names, missing)
 	}
+}
+
+// isVersion matches only the record of a commit, because an undo overwrites that node.
+func isVersion(n op.Node) bool {
+	var record struct {
+		Version, Bytes  *int64
+		Author, Comment string
+		Set, Deleted    int
+		RolledBack      int64 `json:"rolled_back_to"`
+	}
+	d := json.NewDecoder(bytes.NewReader(n.Data))
+	d.DisallowUnknownFields()
+	return d.Decode(&record) == nil && record.Version != nil && record.Bytes != nil
 }

@@ -409,6 +409,13 @@ func TestRecipes(t *testing.T) {
 	}
 }
 
+func TestImportedPeriod(t *testing.T) {
+	p := newCluster(t).load("/once", "{job/period: {ttl: 1h}, own/period: daily}", false)
+	if len(p.Warnings) != 1 || !strings.HasSuffix(p.Warnings[0], "can run again: job") {
+		t.Errorf("the warnings are %q; want one about the job", p.Warnings)
+	}
+}
+
 func TestValueAsComment(t *testing.T) {
 	for text, refused := range map[string]bool{
 		"color: #ff0000": true, "color: #ff0000\nb: 1": true, "a: 1\ncolor:\n  data: #ff0000\n  kind: container": true, "a: {}\r\nb: #x\r\n": true,
