@@ -12,7 +12,8 @@ import (
 // ReadOption is an option for reads, such as Sequential or Depth.
 type ReadOption interface{ applyRead(*reading) }
 
-// WriteOption is an option for changing or deleting a node, such as IfMatch or Recursive.
+// WriteOption is an option for changing or deleting a node, such as IfMatch or Recursive. A write
+// has one condition: of several IfMatch and IfVersion, the last one counts.
 type WriteOption interface{ applyWrite(*writing) }
 
 // CreateOption is an option for creating a node, such as Ephemeral or Parents.

@@ -12,7 +12,8 @@ import (
 //
 // The options Fenced and IdempotencyKey of any operation apply to the whole transaction, and the last
 // key counts. With a stale token, neither branch writes: Commit fails with ErrStaleToken, unless there
-// is an Else that only reads, which is then executed.
+// is an Else that only reads, which is then executed. The method Fenced is only a check, unless it
+// follows Else.
 type Txn struct {
 	t    tree
 	txn  op.Txn
@@ -53,6 +54,7 @@ func (t tree) Txn() *Txn {
 }
 
 // Check adds the condition that the node exists. With IfMatch or IfVersion, the node must also match.
+// Even after Else, a check only selects the branch; to guard a write there, give it the option.
 func (x *Txn) Check(path string, opts ...WriteOption) *Txn {
 	cond := x.apply(opts).cond // first, because it may add checks too
 	x.txn.If = append(x.txn.If, &op.Check{Path: path, If: cond})

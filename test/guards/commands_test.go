@@ -11,6 +11,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/cli"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // commands has the arguments of each command. With a leading plus sign, it needs the scene's session.
@@ -126,6 +127,19 @@ func (x write) underLock() write {
 		return send(c, g)
 	}
 	return x
+}
+
+func TestSeveralFences(t *testing.T) {
+	testenv.HideSettings(t.TempDir())
+	inWorld(t, write{}, func(w *world) {
+		valid := w.begin(fence).value
+		for _, tokens := range [][2]string{{"lost=1", valid}, {valid, "lost=1"}, {valid, valid}} {
+			err := w.first.command("", "set", "/x", "new", "--fence", tokens[0], "--fence", tokens[1])
+			if want := tokens[0] == tokens[1]; (err == nil) != want {
+				w.Errorf("with the tokens %q, the error is %v; want success: %t", tokens, err, want)
+			}
+		}
+	})
 }
 
 func (c *writer) command(input string, args ...string) error {

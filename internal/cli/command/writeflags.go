@@ -21,7 +21,8 @@ type WriteFlags struct {
 func (w *WriteFlags) AddTo(c *cobra.Command, conditional bool) {
 	f := c.Flags()
 	GuardVar(f, &w.key, "idempotency-key", "key that makes a retry safe: the command takes effect only once")
-	GuardVar(f, &w.fence, "fence", "write only if this fencing token is valid: LOCK=TOKEN or term:ELECTION=TOKEN")
+	f.Var(&guardFlag{value: &w.fence, list: true}, "fence",
+		"write only if this fencing token is valid: LOCK=TOKEN or term:ELECTION=TOKEN; can be repeated")
 	if conditional {
 		f.Int32Var(&w.version, "if-version", 0, "write only if the node's data has this version")
 		GuardVar(f, &w.match, "if-match", "write only if the node has this ETag")
@@ -31,18 +32,27 @@ func (w *WriteFlags) AddTo(c *cobra.Command, conditional bool) {
 
 // GuardVar adds a flag that guards a write. It refuses an empty value, which usually comes from a
 // variable that a failed step has left unset.
-func GuardVar(f *pflag.FlagSet, p *string, name, help string) { f.Var((*guardFlag)(p), name, help) }
+func GuardVar(f *pflag.FlagSet, p *string, name, help string) {
+	f.Var(&guardFlag{value: p}, name, help)
+}
 
-type guardFlag string
+type guardFlag struct {
+	value *string
+	list  bool // a further value is added after a comma
+}
 
-func (g *guardFlag) String() string { return string(*g) }
+func (g *guardFlag) String() string { return *g.value }
 func (g *guardFlag) Type() string   { return "string" }
 
 func (g *guardFlag) Set(s string) error {
 	if strings.Trim(s, "\" \t\r\n") == "" {
 		return errors.New("an empty value can't guard the write; give a value, or leave out the flag")
 	}
-	*g = guardFlag(s)
+
+	if g.list && *g.value != "" {
+		s = *g.value + "," + s
+	}
+	*g.value = s
 	return nil
 }
 

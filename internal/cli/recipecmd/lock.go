@@ -42,7 +42,7 @@ such commands can't deadlock. One coord lock inside another can.
                         --fence "$COORD_LOCK=$COORD_FENCING_TOKEN" are refused. With --shared or --limit, they are
                         refused once this holder has lost the lock, but the number can't protect other systems
 
-With several locks, both variables have one word for each lock, in the order of the arguments.
+With several locks, both variables have one word for each lock, in the order of the arguments. Give --fence for each.
 
 --at-least sets the minimum time for which the lock stays taken, also if the program ends sooner. If cron starts a
 short job on several machines whose clocks differ a little, only one of them runs it. Add --try, or the other machines
