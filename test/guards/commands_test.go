@@ -142,6 +142,35 @@ func TestSeveralFences(t *testing.T) {
 	})
 }
 
+func TestKeyResumesDeletion(t *testing.T) {
+	testenv.HideSettings(t.TempDir())
+	inWorld(t, write{scene: largeTree}, func(w *world) {
+		remove := func(token string) error {
+			return w.first.command("", "rm", "-R", "/x", "-y", "--idempotency-key", "k", "--fence", token)
+		}
+
+		token := w.begin(fence).value
+		w.race = func() { w.must("DELETE /locks/fence?force") }
+		w.raceAt.Store(2) // the first step
+		if remove(token) == nil {
+			w.Fatal("the deletion has gone on without its lock")
+		}
+
+		w.check(remove("fence=" + w.must(acquireFence)["token"]))
+		if _, err := w.second.http("GET /nodes/x", nil); err == nil {
+			w.Error("the second run with the key has left /x")
+		}
+	})
+}
+
+func TestSetWithZeroTTL(t *testing.T) {
+	testenv.HideSettings(t.TempDir())
+	inWorld(t, write{}, func(w *world) {
+		before := w.state()
+		w.check(w.wasRefused(before, w.first.command("", "set", "/x", "new", "--ttl", "0")))
+	})
+}
+
 func (c *writer) command(input string, args ...string) error {
 	var messages strings.Builder
 	ctx := command.WithClientOptions(c.Context(), c.clientOptions()...)

@@ -150,6 +150,14 @@ func routeWrites(t *testing.T) (all []write) {
 	return all
 }
 
+// Some programs send every header, also those that they don't use.
+func TestEmptyETagBesideCondition(t *testing.T) {
+	inWorld(t, write{}, func(w *world) {
+		w.check(errOf(w.first.http("PUT /nodes/x", http.Header{"If-Match": {""}, "If-None-Match": {"*"}})))
+		w.check(errOf(w.first.http("PUT /nodes/x?version=0", http.Header{"If-Match": {""}})))
+	})
+}
+
 // asUpsert returns a row for an existing node, and one for a new node.
 func (x write) asUpsert() []write {
 	without := func(kinds ...kind) []kind {

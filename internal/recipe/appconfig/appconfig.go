@@ -92,7 +92,8 @@ func (c *Config) Tag() *op.Stat {
 	return &s
 }
 
-// record is the encoded form of a Version. The time is that of the node.
+// record is the encoded form of a Version. The time is that of the node. Undo and import know a
+// configuration by these fields, so isVersion in package treefile must have each of them.
 type record struct {
 	Version    int64  `json:"version"`
 	Author     string `json:"author,omitempty"`
