@@ -29,12 +29,28 @@ func (f *fixture) dialUnbuffered() net.Conn {
 	return conn
 }
 
-// begin sends a request, and returns the response before its body is read.
-func (f *fixture) begin(target, accept string) *http.Response {
+// stall sends a request and reads one byte, which leaves the server in its first write. resume
+// reads the header of the response.
+func (f *fixture) stall(target, accept string) (resume func() (*http.Response, error)) {
 	f.t.Helper()
 	conn := f.dialUnbuffered()
 	fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: localhost\r\nAccept: %s\r\nConnection: keep-alive\r\n\r\n", target, accept)
-	r, err := http.ReadResponse(bufio.NewReader(conn), nil)
+
+	first := make([]byte, 1)
+	if _, err := io.ReadFull(conn, first); err != nil {
+		f.t.Fatalf("GET %s: %v", target, err)
+	}
+
+	return func() (*http.Response, error) {
+		return http.ReadResponse(bufio.NewReader(io.MultiReader(bytes.NewReader(first), conn)), nil)
+	}
+}
+
+// begin sends a request, and returns the response before its body is read.
+func (f *fixture) begin(target, accept string) *http.Response {
+	f.t.Helper()
+	resume := f.stall(target, accept)
+	r, err := resume()
 	if err != nil || r.StatusCode != http.StatusOK {
 		f.t.Fatalf("GET %s: %v, %v", target, r, err)
 	}
@@ -55,14 +71,18 @@ func TestSlowReadersOfOldStates(t *testing.T) {
 			f := newFixture(t)
 			f.s.frontend.OldStates.Limit = 100_000
 			f.must("PUT", "/v1/nodes/app/a?parents", value)
-			r := f.begin(target, accept)
+			resume := f.stall(target, accept)
 			if test.changed {
 				f.must("PUT", "/v1/nodes/app/a", "new")
 			}
 			if test.tight {
 				f.s.frontend.SetPressure(budget.Tight)
 			}
-			_, err := io.CopyN(io.Discard, r.Body, int64(len(value)))
+
+			r, err := resume()
+			if err == nil {
+				_, err = io.CopyN(io.Discard, r.Body, int64(len(value)))
+			}
 			if want := test.tight && test.changed; (err != nil) != want {
 				t.Errorf("GET %s with %+v: reading got %v, want an early end: %t", target, test, err, want)
 			}

@@ -68,14 +68,7 @@ func (w *watching) retryLater(err error) {
 
 // follow writes the initial state, and then events as they happen.
 func (w *watching) follow() error {
-	first := []byte("retry: 1000\n\n")
-	if w.from == "" && !w.initial { // without an id, an EventSource would reconnect at a later "now", and miss changes
-		first = appendID([]byte("retry: 1000\n"), w.pos)
-	}
-	if err := w.send(first); err != nil {
-		return err
-	}
-	if err := w.sendInitial(); err != nil {
+	if err := w.sendOpening(); err != nil {
 		return err
 	}
 	bookmark := time.NewTicker(w.c.s.limits.Bookmark)
@@ -123,12 +116,29 @@ func (w *watching) stopped(err error) error {
 	return nil
 }
 
-// sendInitial sends the initial state in pages. Only the last page has an id, so a client that loses its connection before that
-// starts again with the first page.
-func (w *watching) sendInitial() error {
+// sendOpening sends what comes before the events: the delay for a reconnect, and any initial state.
+func (w *watching) sendOpening() error {
+	// This precedes the first write, which may wait for the client. Data that is replaced before
+	// the call of hold doesn't count.
 	if w.page != nil {
 		defer w.c.hold(frontend.WholeState)()
 	}
+
+	first := []byte("retry: 1000\n\n")
+	if w.from == "" && !w.initial {
+		// Without an id, an EventSource would reconnect at a later "now", and miss changes.
+		first = appendID([]byte("retry: 1000\n"), w.pos)
+	}
+	if err := w.send(first); err != nil {
+		return err
+	}
+
+	return w.sendInitial()
+}
+
+// sendInitial sends the initial state in pages. Only the last page has an id, so a client that loses its connection before that
+// starts again with the first page.
+func (w *watching) sendInitial() error {
 	for page := w.page; page != nil; {
 		b := encode.AppendZxid([]byte("event: initial\ndata: {"), "zxid", w.pos)
 		w.c.s.frontend.CatchUp(len(page.Nodes), func() { b = encode.AppendNodes(append(b, `,"nodes":`...), page.Nodes) })
