@@ -114,6 +114,7 @@ func (n *Network) Serve(ctx context.Context, ln net.Listener) error {
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { ln.Close() })
 	defer stop()
+	defer ln.Close() // the loop can see the end of ctx, and return, before AfterFunc has fired
 	for {
 		conn, err := ln.Accept()
 		switch {
