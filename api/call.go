@@ -547,8 +547,7 @@ func (c *call) propose(session op.SessionID, o op.Op) (*op.Result, error) {
 	c.setKeyed(key)
 	ctx, cancel := c.withTimeout()
 	defer cancel()
-	fenced := handler.Fenced(checks, o)
-	res := handler.ExplainExpiry(fenced, c.submit(ctx, &op.Request{Session: session, Key: key, Op: fenced}))
+	res := c.submit(ctx, &op.Request{Session: session, Key: key, Op: handler.Fenced(checks, o)})
 	if res.Err != nil {
 		return nil, problem.Located(c.withCurrent(res), o, len(checks))
 	}

@@ -137,14 +137,14 @@ func (c *call) putNode(in *spec.NodeWrite) error {
 	// If the node differs, PUT must not just set its data: that could stay for ever, or be readable
 	// for everybody.
 	if c.s.guard.StateVersion() >= stateversion.CreateMatch {
-		o.Replace, o.Match = true, op.MatchGiven
+		o.Replace, o.Match = true, true
 	} else {
 		o.Replace = c.isAlready(o)
 	}
 	return errcode.Explain(c.put(o), op.NodeExists, "%s%s, time to live or access control list", c.arg, errcode.OtherKind)
 }
 
-// isAlready checks op.MatchGiven by a read, after which another client can still change the node.
+// isAlready checks op.Create.Match by a read, after which another client can still change the node.
 func (c *call) isAlready(o *op.Create) bool {
 	owner := op.SessionID(0)
 	if o.Kind == op.Ephemeral {

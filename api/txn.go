@@ -5,14 +5,12 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/access"
-	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/protocol/encode"
 )
 
 // runTxn executes "ops" if all "checks" succeed, otherwise "else". If one operation fails, none has an effect.
 func (c *call) runTxn(in *spec.Txn) error {
 	t := in.Op()
-	handler.RequireExpiry(c.s.guard, t)
 	c.s.guard.Charge(&c.who, access.Writes(t))
 	res, err := c.do(t)
 	if err != nil {

@@ -322,10 +322,10 @@ func (x *Create) append(b []byte) []byte {
 	b = appendMillis(b, x.TTL)
 	b = AppendACL(b, x.ACL)
 	b = wire.Bool(b, x.Parents)
-	if !x.Replace {
-		return append(b, 0)
+	if x.Replace && x.Match {
+		return append(b, 2)
 	}
-	return append(b, 1+byte(x.Match))
+	return wire.Bool(b, x.Replace)
 }
 
 func (x *Create) decode(d *decoder) {
@@ -337,8 +337,8 @@ func (x *Create) decode(d *decoder) {
 	x.ACL = DecodeACL(&d.Reader)
 	x.Parents = d.Bool()
 
-	replace := d.small(2+uint8(MatchGiven), "replace")
-	x.Replace, x.Match = replace > 0, Match(max(replace, 1)-1)
+	replace := d.small(3, "replace")
+	x.Replace, x.Match = replace > 0, replace == 2
 }
 
 func (x *Set) append(b []byte) []byte {

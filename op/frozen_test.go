@@ -14,8 +14,8 @@ var frozen = []struct {
 	op  Op
 	hex string
 }{
-	{&Create{Path: "/a", Replace: true, Match: MatchGiven},
-		"01022f6100000000000003"},
+	{&Create{Path: "/a", Replace: true, Match: true},
+		"01022f6100000000000002"},
 	{&Create{Path: "/a", Data: []byte("x"), Kind: TTL, Sequence: true, TTL: time.Second, ACL: []ACL{{Read | Admin, "ip", "::1"}}, Parents: true},
 		"01022f6102780301d00f0211026970033a3a310100"},
 	{&Set{Path: "/a", Data: []byte{}, If: Cond{Version: 3, Mzxid: 300}},

@@ -79,10 +79,7 @@ func draw(t *rapid.T, x Op) {
 	switch x := x.(type) {
 	case *Create:
 		*x = value[Create](t)
-		x.Match %= MatchGiven + 1
-		if !x.Replace {
-			x.Match = 0
-		}
+		x.Match = x.Match && x.Replace
 	case *Set:
 		*x = value[Set](t)
 	case *Delete:

@@ -137,18 +137,11 @@ type Create struct {
 	ACL      []ACL         // nil means OpenACL
 	Parents  bool          // create missing parents as persistent nodes with OpenACL and no data
 	Replace  bool          // if the node exists, set its data instead; not with Sequence
-	Match    Match         // with Replace: which nodes may be set; another one gives node_exists
+
+	// Match makes Replace fail with node_exists if the node differs in its ACL, kind, TTL or owner.
+	// A nil ACL matches any ACL, and Persistent matches any kind. It needs state version 8.
+	Match bool
 }
-
-// Match says what a Create with Replace requires of an existing node. The zero value requires
-// nothing, and the others need state version 8.
-type Match uint8
-
-// The requirements.
-const (
-	MatchExpiring Match = 1 // it is a TTL node or an ephemeral node
-	MatchGiven    Match = 2 // it has the ACL unless that is nil, and the kind, TTL and owner unless Kind is Persistent
-)
 
 // Lingering reports whether the new ephemeral node can outlive its session. If the session expires, is killed or is
 // taken over, the node becomes a TTL node, which counts as changed at that moment. If the owner closes the session, the

@@ -92,7 +92,7 @@ type CreateOp struct {
 	TTL      time.Duration `json:"ttl" doc:"time to live, for the kinds ttl and ephemeral"`
 	ACL      ACL           `json:"acl" doc:"the access control list"`
 	Parents  bool          `json:"parents" doc:"create missing parents"`
-	Replace  bool          `json:"replace" doc:"if the node exists, set only its data; with the kind ttl or ephemeral, it must have one of these kinds"`
+	Replace  bool          `json:"replace" doc:"if the node exists, set only its data; it keeps its kind and time to live"`
 }
 
 // Op implements Operation.

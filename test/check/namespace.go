@@ -445,10 +445,7 @@ func (n *Namespace) raiseSequence(x *op.RaiseSequence) op.Result {
 
 // matches reports whether x may set an existing node. The model has no ACLs.
 func (at node) matches(x *op.Create, session op.SessionID) bool {
-	switch {
-	case x.Match == op.MatchExpiring:
-		return at.kind == op.TTL || at.kind == op.Ephemeral
-	case x.Match == op.MatchGiven && x.Kind != op.Persistent:
+	if x.Match && x.Kind != op.Persistent {
 		return at.kind == x.Kind && at.ttl == x.TTL && (at.kind != op.Ephemeral || at.owner == session)
 	}
 	return true

@@ -60,6 +60,11 @@ func operationWrites(t *testing.T) (all []write) {
 			send: func(c *writer, g guard) error { return c.message("", s.text+g.ofOperation()+g.ofMessage()) },
 		})
 	}
+
+	// Only create has a TTL, and its "replace" promises to set an existing node of any kind.
+	for i := range all {
+		all[i].except = append(all[i].except, "ttl stale", "ttl raced")
+	}
 	return all
 }
 

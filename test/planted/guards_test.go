@@ -6,8 +6,5 @@ func init() {
 		{"guards-step-unfenced", "only the first request of a large deletion has the fencing token", []edit{
 			{"internal/cli/command/steps.go", `WriteOptions{Fence: d.fence}`, `WriteOptions{}`},
 		}, "test/guards:TestGuards"},
-		{"guards-else-loses-ttl", "a create in the else branch sets a node that never expires", []edit{
-			{"internal/front/handler/replace.go", `{x.Then, x.Else}`, `{x.Then}`},
-		}, "test/guards:TestGuards"},
 	}...)
 }

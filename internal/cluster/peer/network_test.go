@@ -8,7 +8,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/memnet"
 )
 
-// stoppingListener accepts a connection at the moment when its server is told to stop.
+// stoppingListener cancels the context of Serve during Accept, and still returns a connection.
 type stoppingListener struct {
 	*memnet.Listener
 	stop context.CancelFunc

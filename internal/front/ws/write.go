@@ -33,9 +33,6 @@ func (c *conn) startWrite(r *request, w *frame.Write) {
 		req.Key = c.idempotencyKey(frontend.Principal(c.session.ID(), c.who().Auth), w)
 		r.repeat = true // this member can't know whether the key was used before
 	}
-	if _, ok := c.codec.(*jsonCodec); ok { // after the key, whose hash must not depend on the state version
-		handler.RequireExpiry(c.s.guard, w.Op)
-	}
 	if err := c.s.guard.Throttle(c.who()); err != nil {
 		c.finishWith(r, err)
 		return
@@ -164,7 +161,7 @@ func (r *request) result() *op.Result {
 func (c *conn) appendWritten(r *request) error {
 	res := r.result()
 	r.audit.End(res)
-	res = handler.NameLimit(c.s.backend, c.who(), r.op, handler.ExplainExpiry(r.op, res))
+	res = handler.NameLimit(c.s.backend, c.who(), r.op, res)
 	if res.Err != nil && r.repeat && res.Err.Outcome == op.Refused {
 		e := *res.Err // an earlier copy may have taken effect
 		e.Outcome = op.Unknown

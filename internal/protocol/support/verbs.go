@@ -77,7 +77,7 @@ func CheckWrite(o op.Op, stateVersion uint32) *op.Error {
 func hasMatch(o op.Op) bool {
 	switch x := o.(type) {
 	case *op.Create:
-		return x.Match != 0
+		return x.Match
 	case *op.Txn:
 		return slices.ContainsFunc(x.If, hasMatch) || slices.ContainsFunc(x.Then, hasMatch) || slices.ContainsFunc(x.Else, hasMatch)
 	}

@@ -23,7 +23,7 @@ func TestLackingIn(t *testing.T) {
 
 // A member of release 0.7 can't decode a match.
 func TestMatchNeedsVersion8(t *testing.T) {
-	create := &op.Create{Path: "/a", Replace: true, Match: op.MatchGiven}
+	create := &op.Create{Path: "/a", Replace: true, Match: true}
 	for _, o := range []op.Op{create, &op.Txn{If: []op.Op{create}}, &op.Txn{Then: []op.Op{create}}, &op.Txn{Else: []op.Op{create}}} {
 		if at7, at8 := CheckWrite(o, 7), CheckWrite(o, 8); at7 == nil || at8 != nil {
 			t.Errorf("CheckWrite(%+v) returns %v at version 7 and %v at version 8; want only the first to fail", o, at7, at8)
