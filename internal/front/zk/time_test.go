@@ -135,6 +135,11 @@ func TestBacklogKeepsNoSession(t *testing.T) {
 		c := w.connect()
 		c.call(jute.OK, jute.OpAuth, digest(token))
 		go io.Copy(io.Discard, c.Conn.Conn)
+
+		// A sweep can miss a connection that is just retrying. Without this offset, each sweep
+		// would have the same virtual time as a retry.
+		time.Sleep(time.Millisecond)
+
 		c.Write(bytes.Repeat(frame(jute.OpSetData, set("/", nil)), 100))
 		time.Sleep(timeout*2/3 + time.Second/4)
 		w.expectEnded(overRate, 1)
