@@ -492,6 +492,7 @@ func TestMemberFails(t *testing.T) {
 func TestWithCommand(t *testing.T) {
 	t.Parallel()
 	bin := buildCoord(t)
+	t.Run("lines", func(t *testing.T) { testCommandLines(t, bin) })
 	t.Run("access", func(t *testing.T) { testAccess(startDev(t, bin)) })
 	t.Run("names", func(t *testing.T) { testOddNames(behindProxy(startDev(t, bin)), bin) })
 }

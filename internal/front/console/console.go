@@ -7,7 +7,7 @@
 //
 // The page consists of ES modules with preact and htm, which go build embeds as they are.
 //
-//	ui         the page; screens has the screens
+//	ui         the page; screens has the screens, and cli.js each command line that they offer
 //	web        design tokens, libraries and the content security policy
 //	socket.go  the page's only WebSocket: it carries HTTP requests, and leaves out responses that haven't changed
 //	view       summaries that the API lacks, and uploads, below /ui/views/; they may change with any release

@@ -2,7 +2,7 @@
 import { html, render, useEffect } from './shared/preact.js'
 import { ThemeButton } from './shared/theme.js'
 import { Badge, summary, useAttention } from './attention.js'
-import { coord } from './commands.js'
+import { coord } from './cli.js'
 import { Overlays } from './dialogs.js'
 import { oldSince, pulse, useLive } from './live.js'
 import { Age, Flag, Sign } from './parts.js'
@@ -60,7 +60,7 @@ function OldData() {
       <${Sign} kind="warn" />
       <p>
         <b>The data on this page may be old. </b>
-        ${open && !current ? `${member} can’t reach a majority of the members.` : html`${member} doesn’t answer; reconnecting. Check it with <code>${coord('status')}</code>`}
+        ${open && !current ? `${member} can’t reach a majority of the members.` : html`${member} doesn’t answer; reconnecting. Check it with <code>${coord.status()}</code>`}
       </p>
       ${otherConsoles.value.map(m => html`<a href=${m.url + location.hash}>Try ${m.name}</a>`)}
     </div>`

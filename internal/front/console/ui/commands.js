@@ -1,26 +1,11 @@
 // What a screen shows and does, as curl, coord and Go. People paste this, so every name is quoted.
 import { useLayoutEffect } from './shared/preact.js'
+import { prefix, quote } from './cli.js'
 import { authorization } from './socket.js'
-
-/** The path below which a proxy serves the member; "" for none. */
-export const prefix = new URL('..', location.href).pathname.slice(0, -1)
-// The default port of an endpoint isn't that of its scheme.
-const member = `${location.protocol}//${location.hostname}:${location.port || (location.protocol === 'https:' ? 443 : 80)}${prefix}`
-
-const quote = (word = '') => /^[\w./:@=-]+$/.test(word) && word[0] !== '=' ? word : `'${word.replaceAll("'", `'\\''`)}'`
 
 /** A template tag for Go code. Its values become literals. */
 export const golang = (/** @type {TemplateStringsArray} */ raw, /** @type {(string | number | bigint)[]} */ ...values) =>
   String.raw({ raw }, ...values.map(v => (typeof v === 'string' ? JSON.stringify(v) : v)))
-
-/** Returns a command line for this member. "--" stays only if an argument after it looks like a flag. */
-export function coord(/** @type {string[]} */ ...args) {
-  const at = args.includes('--') ? args.indexOf('--') : args.length
-  const rest = args.slice(at + 1)
-  const endpoint = /^http:\/\/(localhost|127\.0\.0\.1):7070$/.test(member) ? [] : ['--endpoints', prefix ? member : member.replace('http://', '')]
-  const tail = rest.some(arg => /^-./.test(arg)) ? [...endpoint, '--', ...rest] : [...rest, ...endpoint]
-  return ['coord', ...args.slice(0, at), ...tail].map(quote).join(' ')
-}
 
 /** @param {Command} c */
 function curl(c) {
@@ -36,7 +21,7 @@ function curl(c) {
 }
 
 /** @type {Record<string, (c: Command) => string | undefined>} */
-export const languages = { curl, coord: c => coord(...c.coord) + (c.stdin ? ' < FILE' : ''), Go: c => c.go }
+export const languages = { curl, coord: c => c.coord, Go: c => c.go }
 
 /** @type {Set<(Command | false | undefined)[]>} */
 const offers = new Set()

@@ -95,7 +95,7 @@ function Confirmation(q) {
           <${name === 'Data' ? 'textarea' : 'input'} class="input m" name=${name} required=${name === 'Name'} />
         </label>`)}
         ${q.retype && html`<label>Type <bdi class="m">${q.retype}</bdi> to confirm<input class="input m" name="retyped" /></label>`}
-        <${Copyable} text=${languages.coord(command)} />
+        ${command.coord && html`<${Copyable} text=${command.coord} />`}
         ${state.problem && html`<div role="alert"><${Failure} problem=${state.problem} /></div>`}
         <div class="tools">
           <span class="dim" role="status">${state.progress}</span>

@@ -14,8 +14,8 @@ type Call = {
   authorization?: string
   unless?: string
 }
-/** A call, and the same as arguments of coord and as Go. The flags of coord come before "--". */
-type Command = Call & { title: string; coord: string[]; go?: string; stdin?: boolean; stream?: boolean }
+/** A call, and the same as a line from cli.js and as Go, where these can do it in one step. */
+type Command = Call & { title: string; coord?: string; go?: string; stdin?: boolean; stream?: boolean }
 type Problem = { status: number; code: string; detail: string; hint?: string; path?: string; instance?: string; current?: { etag: string } }
 type Live<T> = { data?: T; problem?: Problem }
 type Answer<T> = Live<T> & { status: number; tag?: string }

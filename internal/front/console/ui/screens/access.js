@@ -1,5 +1,6 @@
 import { html, useState } from '../shared/preact.js'
-import { coord, golang, useCommands } from '../commands.js'
+import { coord } from '../cli.js'
+import { golang, useCommands } from '../commands.js'
 import { Head } from '../dialogs.js'
 import { sentence } from '../format.js'
 import { escapePath, eventual, signedOut, useLive, view } from '../live.js'
@@ -50,7 +51,7 @@ function Explanation({ path, identities }) {
   /** @type {{path: string, acl: Grant[]} | undefined} */
   const rule = useLive(rights?.administrator && eventual('/v1/rules' + escapePath(path))).data?.rule
   const who = identities.find(i => i.scheme === 'user')?.id ?? 'anyone'
-  const test = ['rules', 'test', '--', who, path]
+  const test = coord.testRule(who, path)
   useCommands(rights?.rules && {
     title: 'As an administrator, show the rule that decides', url: `/v1/rules${escapePath(path)}?for=${encodeURIComponent(who)}`, coord: test,
     go: golang`rights, _, err := coord.Ask(ctx, client, spec.ReadRule, &spec.RuleQuery{NodePath: spec.NodePath{Path: ${path}}, For: ${who}})`,
@@ -73,14 +74,14 @@ function Explanation({ path, identities }) {
   return html`
     <${Table} label="Your rights" columns=${columns} rows=${rows} id=${({ word = '' }) => word} />
     ${rule && html`<${Section} title="The rule of ${rule.path} applies" /><${Grants} acl=${rule.acl} />`}
-    ${rights.perms.length < permissions.length && html`<${Section} title="An administrator can look up the rule" /><${Copyable} text=${coord(...test)} />`}`
+    ${rights.perms.length < permissions.length && html`<${Section} title="An administrator can look up the rule" /><${Copyable} text=${test} />`}`
 }
 
 /** @param {{name: string, identities?: Identity[]}} props */
 export function Access({ name, identities }) {
   const path = name.replace(/^\/?/, '/')
   const [checks, setChecks] = useState(0)
-  useCommands({ title: 'Show who you are', url: '/v1/whoami', coord: ['whoami'], go: 'caller, _, err := coord.Ask(ctx, client, spec.WhoAmI, &spec.None{})' })
+  useCommands({ title: 'Show who you are', url: '/v1/whoami', coord: coord.whoAmI(), go: 'caller, _, err := coord.Ask(ctx, client, spec.WhoAmI, &spec.None{})' })
   if (!identities) return html`<div class="pane"><${Head}>Access<//><${Missing} /></div>`
   const unverified = !isVerified(identities) && identities.some(i => i.scheme === 'digest')
   function check(to = '') {

@@ -1,6 +1,7 @@
 import { html, useMemo, useRef } from '../shared/preact.js'
 import { ApplicationFindings } from '../attention.js'
-import { coord, prefix, useCommands } from '../commands.js'
+import { coord, prefix } from '../cli.js'
+import { useCommands } from '../commands.js'
 import { Head } from '../dialogs.js'
 import { count, date, duration, milliseconds, plural, sentence, size } from '../format.js'
 import { clock, isRefusal, oldSince, useLive, view } from '../live.js'
@@ -52,8 +53,7 @@ export function Verdict({ data, problem, concerns }) {
 
 /** @param {{of: HealthFinding}} props */
 function HealthFinding({ of: f }) {
-  const line = (/** @type {string[]} */ [program, ...args]) => (program === 'coord' ? coord(...args) : [program, ...args].join(' '))
-  const commands = f.steps.flatMap(s => (s.command ? [[sentence(s.advice), line(s.command)]] : []))
+  const commands = f.steps.flatMap(s => (s.command ? [[sentence(s.advice), coord.repair(s.command)]] : []))
   return html`<${Finding} kind=${f.severity === 'critical' ? 'bad' : 'warn'} title=${f.problem} repairs=${commands.length > 0 && Object.fromEntries(commands)}>
     ${f.steps.map(s => !s.command && html`<p class="dim">${sentence(s.advice)}.</p>`)}
     <p class="note">${f.severity} · ${f.check}</p>
@@ -174,8 +174,8 @@ export function Cluster({ health, attention }) {
   const { data: status, problem } = useLive('/ui/views/cluster')
   const locks = useLive(status && view('locks', { limit: 5 })).data
   useCommands(
-    { title: 'Show what is wrong', url: '/v1/cluster/health', coord: ['status'], go: 'report, _, err := coord.Ask(ctx, client, spec.ShowHealth, &spec.HealthWait{})' },
-    { title: 'Show the members as JSON', url: '/v1/cluster', coord: ['status', '-o', 'json'], go: 'status, _, err := coord.Ask(ctx, client, spec.ShowCluster, &spec.None{})' },
+    { title: 'Show what is wrong', url: '/v1/cluster/health', coord: coord.status(), go: 'report, _, err := coord.Ask(ctx, client, spec.ShowHealth, &spec.HealthWait{})' },
+    { title: 'Show the members as JSON', url: '/v1/cluster', coord: coord.statusAsJSON(), go: 'status, _, err := coord.Ask(ctx, client, spec.ShowCluster, &spec.None{})' },
   )
   if (!status) return html`<div class="pane"><${Head}>Cluster<//><${Missing} problem=${problem} /></div>`
   status.members.sort((a, b) => (a.name < b.name ? -1 : 1)) // as in the verdict

@@ -1,5 +1,6 @@
 import { html, useState } from '../shared/preact.js'
-import { coord, golang, useCommands } from '../commands.js'
+import { coord } from '../cli.js'
+import { golang, useCommands } from '../commands.js'
 import { ask } from '../dialogs.js'
 import { count } from '../format.js'
 import { eventual, useLive, view } from '../live.js'
@@ -12,7 +13,7 @@ const urlOf = (app = '') => '/v1/config/' + encodeURIComponent(app)
 /** @type {(app: string, version: number, comment: string) => Command} */
 const rollback = (app, version, comment) => ({
   title: `Roll back to version ${version}`, method: 'POST', url: `${urlOf(app)}/rollback`, body: JSON.stringify({ version, comment }),
-  coord: ['config', 'rollback', ...(comment ? ['-m', comment] : []), '--', app, String(version)],
+  coord: coord.rollBack(app, version, comment),
   go: golang`version, err := config.Rollback(ctx, client, ${app}, ${version})`,
 })
 
@@ -36,8 +37,8 @@ function Versions({ app = '' }) {
   const { data, problem } = useLive(eventual(`${urlOf(app)}/history`))
   const earlier = chosen || data?.versions[1]?.version
   useCommands(
-    { title: 'List the versions', url: `${urlOf(app)}/history`, coord: ['config', 'history', '--', app], go: golang`versions, err := config.History(ctx, client, ${app})` },
-    !!earlier && { title: `Show what has changed since version ${earlier}`, url: `${urlOf(app)}/diff?from=${earlier}`, coord: ['config', 'diff', '--', app, String(earlier)], go: golang`old, err := config.At(ctx, client, ${app}, ${earlier})\nchanges := config.Diff(old, current)` },
+    { title: 'List the versions', url: `${urlOf(app)}/history`, coord: coord.versions(app), go: golang`versions, err := config.History(ctx, client, ${app})` },
+    !!earlier && { title: `Show what has changed since version ${earlier}`, url: `${urlOf(app)}/diff?from=${earlier}`, coord: coord.changesSince(app, earlier), go: golang`old, err := config.At(ctx, client, ${app}, ${earlier})\nchanges := config.Diff(old, current)` },
     !!earlier && rollback(app, earlier, ''),
   )
   if (!data) return html`<${Missing} problem=${problem} />`
@@ -74,7 +75,7 @@ function Values({ app = '' }) {
 
 function Details({ name = '' }) {
   const [shown, show] = useState('History')
-  useCommands({ title: 'Show the values', url: urlOf(name), coord: ['config', 'get', '--', name], go: golang`current, err := config.Get(ctx, client, ${name})` })
+  useCommands({ title: 'Show the values', url: urlOf(name), coord: coord.values(name), go: golang`current, err := config.Get(ctx, client, ${name})` })
   return html`
     <${DetailsHead} name=${name}><${Choice} label="Show" options=${['History', 'Values']} value=${shown} onChange=${show} /><//>
     <${shown === 'History' ? Versions : Values} app=${name} />`
@@ -90,11 +91,11 @@ const list = {
     { title: 'Comment', width: '32%', class: 'optional', cell: v => html`<div class="cut dim">${v.comment}</div>` },
     { title: 'Changed', width: 124, class: 'num', cell: v => v.time && html`<span><${Age} since=${v.time} /> ago</span>` },
   ],
-  empty: { title: 'No application has a configuration', command: coord('config', 'set', 'shop', 'limit=50') },
+  empty: { title: 'No application has a configuration', command: coord.setValues('shop', ['limit=50']) },
   Details,
 }
 
 export function Configuration() {
-  useCommands({ title: 'List the applications', url: '/v1/config', coord: ['config', 'ls'], go: 'apps, err := config.Apps(ctx, client)' })
+  useCommands({ title: 'List the applications', url: '/v1/config', coord: coord.applications(), go: 'apps, err := config.Apps(ctx, client)' })
   return html`<${ListScreen} ...${list} />`
 }

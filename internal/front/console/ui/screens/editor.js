@@ -1,5 +1,6 @@
 // Edits the data of a node, and saves it by compare-and-set.
 import { html, useLayoutEffect, useMemo, useRef, useState } from '../shared/preact.js'
+import { coord } from '../cli.js'
 import { golang } from '../commands.js'
 import { editable, tokensOf } from '../data.js'
 import { announce } from '../dialogs.js'
@@ -24,7 +25,7 @@ addEventListener('beforeunload', e => void (drafts.size && e.preventDefault()))
 /** @type {(node: TreeNode) => Command} */
 export const saving = ({ path, stat }) => ({
   title: 'Change it if nobody else has', method: 'PUT', url: nodeURL(path), if_match: `"${stat.etag}"`, stdin: true,
-  coord: ['set', path, '-', '--if-version', String(stat.version)],
+  coord: coord.setFromFile(path, stat.version),
   go: golang`node, err = client.Set(ctx, ${path}, data, coord.IfMatch(node))`,
 })
 

@@ -1,5 +1,6 @@
 import { html, useState } from '../shared/preact.js'
-import { coord, golang, useCommands } from '../commands.js'
+import { coord } from '../cli.js'
+import { golang, useCommands } from '../commands.js'
 import { ask } from '../dialogs.js'
 import { count, date, duration } from '../format.js'
 import { clock, useLive, view } from '../live.js'
@@ -12,7 +13,7 @@ const urlOf = (name = '') => '/v1/elections/' + encodeURIComponent(name)
 /** @type {(name: string, to: string) => Command} */
 const transfer = (name, to) => ({
   title: 'Make another candidate the leader', method: 'POST', url: `${urlOf(name)}/transfer?to=${encodeURIComponent(to)}`,
-  coord: ['elections', 'transfer', '--to', to, '--', name],
+  coord: coord.transfer(name, to),
   go: golang`err := election.Transfer(ctx, client, ${name}, ${to}, "your name")`,
 })
 
@@ -45,7 +46,7 @@ function Details({ name = '' }) {
   const { data: election, problem } = useLive(view('election', { name, offset }))
   const next = election?.waiters.rows[0]
   useCommands(
-    { title: 'Show this election', url: urlOf(name), coord: ['elections', 'show', '--', name], go: golang`info, err := election.Inspect(ctx, client, ${name})` },
+    { title: 'Show this election', url: urlOf(name), coord: coord.showElection(name), go: golang`info, err := election.Inspect(ctx, client, ${name})` },
     next && transfer(name, next.owner),
   )
   if (!election) return html`<${Missing} problem=${problem} />`
@@ -75,11 +76,11 @@ const list = {
     { title: 'Candidates', width: 88, class: 'num', cell: e => count(e.waiters.total) },
     { title: 'Recent terms', width: '42%', class: 'optional', cell: e => html`<${Timeline} election=${e} />` },
   ],
-  empty: { title: 'There is no election', command: coord('elect', 'scheduler') + ' -- sleep 60' },
+  empty: { title: 'There is no election', command: coord.exampleElection() },
   Details,
 }
 
 export function Elections() {
-  useCommands({ title: 'List the elections', url: '/v1/elections', coord: ['elections', 'ls'], go: 'names := election.Names(ctx, client)' })
+  useCommands({ title: 'List the elections', url: '/v1/elections', coord: coord.elections(), go: 'names := election.Names(ctx, client)' })
   return html`<${ListScreen} ...${list} />`
 }

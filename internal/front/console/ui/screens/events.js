@@ -1,5 +1,6 @@
 import { html, useLayoutEffect, useRef, useState } from '../shared/preact.js'
-import { coord, golang, useCommands } from '../commands.js'
+import { coord } from '../cli.js'
+import { golang, useCommands } from '../commands.js'
 import { Head } from '../dialogs.js'
 import { date, plural, timeOfDay } from '../format.js'
 import { escapePath, follow, view } from '../live.js'
@@ -57,7 +58,7 @@ function Stream({ path = '' }) {
   const above = problem?.status === 403 && waysFrom(path).length > 0
   const shown = paused ? rows.filter(e => `${e.path}\n${e.type}`.toLowerCase().includes(filter.trim().toLowerCase())) : rows
   useCommands(!!next && {
-    title: 'Continue from here', url: `/v1/watch${escapePath(path)}?since=${next}`, stream: true, coord: ['watch', path, '-R', '--since', next],
+    title: 'Continue from here', url: `/v1/watch${escapePath(path)}?since=${next}`, stream: true, coord: coord.watch(path, next),
     go: golang`events := client.Watch(ctx, ${path}, coord.Recursive(), coord.Since(${BigInt(next)}))`,
   })
   return html`
@@ -75,7 +76,7 @@ function Stream({ path = '' }) {
       : problem ? problem.status === 403 && html`<${Places} screen="events" />`
       : !next ? html`<${Missing} />`
       : filter ? html`<${Empty} title="No event matches the filter yet" />`
-      : html`<${Empty} title="No event yet" command=${coord('set', path.replace(/\/?$/, '/hello'), 'world', '-p')} />`}`
+      : html`<${Empty} title="No event yet" command=${coord.set(path.replace(/\/?$/, '/hello'), 'world')} />`}`
 }
 
 export const Events = ({ name = '' }) => html`<div class="pane events"><${Head}>Live events<//><${Stream} key=${name} path=${name.replace(/^\/?/, '/')} /></div>`

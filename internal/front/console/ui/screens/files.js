@@ -1,6 +1,7 @@
 // A subtree as a file, in the format of coord export and coord import.
 import { html, useState } from '../shared/preact.js'
-import { prefix, useCommands } from '../commands.js'
+import { coord, prefix } from '../cli.js'
+import { useCommands } from '../commands.js'
 import { ask } from '../dialogs.js'
 import { count, plural, sentence } from '../format.js'
 import { escapePath } from '../live.js'
@@ -41,7 +42,7 @@ async function download(path, format) {
 const importing = (path, file, prune, tag = '') => ({
   title: 'Upload a subtree', method: 'POST',
   url: '/ui/views/import?' + new URLSearchParams({ path, file: file?.name ?? '', ...(prune && { prune: 'true' }), ...(tag && { apply: tag }) }),
-  coord: ['import', ...(prune ? ['--prune'] : []), ...(tag ? [] : ['--dry-run']), '--', path, file?.name ?? 'FILE'],
+  coord: coord.import(path, file?.name ?? 'FILE', prune, !tag),
 })
 
 /** @param {{of: Upload}} props */
@@ -90,7 +91,7 @@ export function upload(path = '') {
 
 export function Files({ path = '' }) {
   const [{ busy, problem, large }, setState] = useState(/** @type {{busy?: boolean, problem?: Problem, large?: boolean}} */ ({}))
-  useCommands({ title: 'Download the subtree', url: exportURL(path, 'yaml'), coord: ['export', path] })
+  useCommands({ title: 'Download the subtree', url: exportURL(path, 'yaml'), coord: coord.export(path) })
   async function get(format = '') {
     setState({ busy: true })
     setState(await download(path, format))

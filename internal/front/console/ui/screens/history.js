@@ -1,5 +1,6 @@
 // The versions of a node, what was deleted below it, and undo.
 import { html, useState } from '../shared/preact.js'
+import { coord } from '../cli.js'
 import { useCommands } from '../commands.js'
 import { announce, ask } from '../dialogs.js'
 import { date, plural, size } from '../format.js'
@@ -23,7 +24,7 @@ const verbs = { created: 'Created', changed: 'Changed', deleted: 'Deleted', acl_
 /** @type {(target: Target, tag?: string) => Command} */
 const undoing = ({ path, at = '', deleted }, tag = '') => ({
   title: 'Undo', method: 'POST', url: '/ui/views/import?' + new URLSearchParams({ path, ...(deleted ? { deleted } : { at }), ...(tag && { apply: tag }) }),
-  coord: ['undo', path, ...(deleted ? ['--deleted', deleted] : ['--to', at])],
+  coord: coord.undo(path, at, deleted),
 })
 
 /**
@@ -148,7 +149,7 @@ function Past({ path, node }) {
  */
 export function History({ path, node }) {
   const [open, setOpen] = useState(!node)
-  useCommands({ title: 'List its changes', url: historyURL(path), coord: ['history', path] })
+  useCommands({ title: 'List its changes', url: historyURL(path), coord: coord.history(path) })
   return html`<${Section} title="History" />
     ${open ? html`<${Past} key=${node ? node.stat.etag + node.stat.num_children : ''} path=${path} node=${node} />`
       : html`<button class="btn" onClick=${() => setOpen(true)}>Show versions and deletions</button>`}`

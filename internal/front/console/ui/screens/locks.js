@@ -1,5 +1,6 @@
 import { html, useState } from '../shared/preact.js'
-import { coord, golang, useCommands } from '../commands.js'
+import { coord } from '../cli.js'
+import { golang, useCommands } from '../commands.js'
 import { ask } from '../dialogs.js'
 import { count, date } from '../format.js'
 import { clock, useLive, view } from '../live.js'
@@ -16,7 +17,7 @@ const tokenOf = (/** @type {Contest} */ lock) => lock.holders.rows[0]?.token ?? 
 /** @type {(name: string, token: string) => Command} */
 const breaking = (name, token) => ({
   title: 'Break this lock', method: 'DELETE', url: `${urlOf(name)}?force&token=${token}`,
-  coord: ['locks', 'break', '--token', token, '--', name],
+  coord: coord.breakLock(name, token),
   go: golang`err := lock.Break(ctx, client, ${name}, ${BigInt(token)}, "your name")`,
 })
 
@@ -26,7 +27,7 @@ export function LockFindings({ page: { rows, deadlock } }) {
   const lock = deadlock ? rows.find(l => l.name === deadlock[0].lock) : rows.find(waitsLong)
   if (!lock) return null
   const link = (name = '') => html`<a href=${href('locks', name)}><bdi>${name}</bdi></a>`
-  const repairs = { [deadlock ? 'Break one of the locks' : 'If the holder hangs, break the lock']: coord(...breaking(lock.name, tokenOf(lock)).coord) }
+  const repairs = { [deadlock ? 'Break one of the locks' : 'If the holder hangs, break the lock']: coord.breakLock(lock.name, tokenOf(lock)) }
   return html`<${Finding} kind=${deadlock ? 'bad' : 'warn'} title=${deadlock ? 'Deadlock' : 'A long wait for a lock'} repairs=${repairs}>
     ${deadlock?.map(w => html`<p class="dim"><bdi>${w.owner}</bdi> waits for ${link(w.lock)}.</p>`) ??
       html`<p class="dim">${count(lock.waiters.total)} waiting for ${link(lock.name)}, for up to <${Age} since=${lock.waiters.rows[0].since} />.</p>`}
@@ -48,7 +49,7 @@ function Details({ name = '' }) {
   const { data: lock, problem } = useLive(view('lock', { name, offset }))
   const token = lock && tokenOf(lock)
   useCommands(
-    { title: 'Show this lock', url: urlOf(name), coord: ['locks', 'show', '--', name], go: golang`info, err := lock.Inspect(ctx, client, ${name})` },
+    { title: 'Show this lock', url: urlOf(name), coord: coord.showLock(name), go: golang`info, err := lock.Inspect(ctx, client, ${name})` },
     !!token && breaking(name, token),
   )
   if (!lock) return html`<${Missing} problem=${problem} />`
@@ -84,11 +85,11 @@ const list = {
     { title: 'Waiting', width: 68, class: 'num', cell: l => count(l.waiters.total) },
     { title: 'Longest wait', width: 116, class: 'num', cell: l => html`<${Flag} kind=${waitsLong(l) && 'warn'}>${age(l.waiters)}<//>` },
   ],
-  empty: { title: 'Nobody holds or waits for a lock', command: coord('lock', 'nightly') + ' -- sleep 60' },
+  empty: { title: 'Nobody holds or waits for a lock', command: coord.exampleLock() },
   Details, Findings: LockFindings,
 }
 
 export function Locks() {
-  useCommands({ title: 'List the locks', url: '/v1/locks', coord: ['locks', 'ls'], go: 'names := lock.Names(ctx, client)' })
+  useCommands({ title: 'List the locks', url: '/v1/locks', coord: coord.locks(), go: 'names := lock.Names(ctx, client)' })
   return html`<${ListScreen} ...${list} />`
 }

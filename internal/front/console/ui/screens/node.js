@@ -1,5 +1,6 @@
 // One node beside the tree: its data, stat and ACL.
 import { html, useMemo, useState } from '../shared/preact.js'
+import { coord } from '../cli.js'
 import { golang, useCommands } from '../commands.js'
 import { asHex, asJSON, asYAML, bytesOf, tokensOf } from '../data.js'
 import { ask, Head } from '../dialogs.js'
@@ -20,7 +21,7 @@ export const join = (dir = '', name = '') => (dir === '/' ? '' : dir) + '/' + na
 
 /** @type {(path: string, body: string) => Command} */
 const creating = (path, body) => ({
-  title: 'Create a child', method: 'PUT', url: nodeURL(path) + '?parents', if_none_match: '*', body, coord: ['create', '-p', '--', path, body],
+  title: 'Create a child', method: 'PUT', url: nodeURL(path) + '?parents', if_none_match: '*', body, coord: coord.create(path, body),
   go: golang`child, err := client.Create(ctx, ${path}, []byte(${body}), coord.Parents())`,
 })
 
@@ -28,7 +29,7 @@ const creating = (path, body) => ({
 const deleting = ({ path, stat }) => ({
   title: stat.num_children ? 'Delete it and everything below it' : 'Delete it', method: 'DELETE',
   url: nodeURL(path) + (stat.num_children ? '?recursive' : ''), if_match: `"${stat.etag}"`,
-  coord: ['rm', path, '--if-version', String(stat.version), ...(stat.num_children ? ['-R'] : [])],
+  coord: coord.delete(path, stat.version, stat.num_children > 0),
   go: golang`err = client.Delete(ctx, ${path}, coord.IfMatch(node)` + (stat.num_children ? ', coord.Recursive())' : ')'),
 })
 
@@ -131,8 +132,8 @@ export function NodePane({ path = '' }) {
   const versioned = !!app && !!node && isValue(app, node)
   const [editing, setEditing] = useState(drafts.has(path))
   useCommands(
-    { title: 'Show this node', url: nodeURL(path), coord: ['get', path], go: golang`node, err := client.Get(ctx, ${path})` },
-    { title: 'List its children', url: nodeURL(path) + '?children', coord: ['ls', path], go: golang`children := client.Children(ctx, ${path})` },
+    { title: 'Show this node', url: nodeURL(path), coord: coord.get(path), go: golang`node, err := client.Get(ctx, ${path})` },
+    { title: 'List its children', url: nodeURL(path) + '?children', coord: coord.children(path), go: golang`children := client.Children(ctx, ${path})` },
     ...(versioned ? [committing(path, 'VALUE'), committing(path, null)]
       : [node && saving(node), (isKey(app, join(path, 'NAME')) ? committing : creating)(join(path, 'NAME'), 'DATA'), path !== '/' && node && deleting(node)]),
   )

@@ -1,5 +1,6 @@
 import { html } from '../shared/preact.js'
-import { coord, golang, useCommands } from '../commands.js'
+import { coord } from '../cli.js'
+import { golang, useCommands } from '../commands.js'
 import { ask } from '../dialogs.js'
 import { count, date, duration, plural } from '../format.js'
 import { clock, useLive, view } from '../live.js'
@@ -11,19 +12,19 @@ const urlOf = (name = '') => '/v1/queues/' + encodeURIComponent(name)
 /** @type {Record<'push' | 'cancel' | 'retry' | 'drop', (name: string, item: string) => Command>} */
 const commands = {
   push: (name, body) => ({
-    title: 'Push an item', method: 'POST', url: `${urlOf(name)}/items`, body, coord: ['queues', 'push', '--', name, body],
+    title: 'Push an item', method: 'POST', url: `${urlOf(name)}/items`, body, coord: coord.pushItem(name, body),
     go: golang`id, err := queue.New(client, ${name}).Push(ctx, []byte(${body}))`,
   }),
   cancel: (name, id) => ({
-    title: 'Cancel an item', method: 'POST', url: `${urlOf(name)}/items/${encodeURIComponent(id)}/cancel`, coord: ['queues', 'cancel', '--', name, id],
+    title: 'Cancel an item', method: 'POST', url: `${urlOf(name)}/items/${encodeURIComponent(id)}/cancel`, coord: coord.cancelItem(name, id),
     go: golang`err := queue.New(client, ${name}).Cancel(ctx, ${id})`,
   }),
   retry: (name, id) => ({
-    title: 'Retry a failed item', method: 'POST', url: `${urlOf(name)}/failed/${encodeURIComponent(id)}/return`, coord: ['queues', 'retry', '--', name, id],
+    title: 'Retry a failed item', method: 'POST', url: `${urlOf(name)}/failed/${encodeURIComponent(id)}/return`, coord: coord.retryItem(name, id),
     go: golang`err := queue.New(client, ${name}).Retry(ctx, ${id})`,
   }),
   drop: (name, id) => ({
-    title: 'Drop a failed item', method: 'DELETE', url: `${urlOf(name)}/failed/${encodeURIComponent(id)}`, coord: ['queues', 'drop', '--', name, id],
+    title: 'Drop a failed item', method: 'DELETE', url: `${urlOf(name)}/failed/${encodeURIComponent(id)}`, coord: coord.dropItem(name, id),
     go: golang`err := queue.New(client, ${name}).Drop(ctx, ${id})`,
   }),
 }
@@ -53,7 +54,7 @@ function Details({ name = '' }) {
   const { data, problem } = useLive(view('queue', { name }))
   const failed = data?.failed[0]
   useCommands(
-    { title: 'List the items', url: `${urlOf(name)}/items`, coord: ['queues', 'show', '--', name], go: golang`items := queue.New(client, ${name}).Items(ctx)` },
+    { title: 'List the items', url: `${urlOf(name)}/items`, coord: coord.showQueue(name), go: golang`items := queue.New(client, ${name}).Items(ctx)` },
     commands.push(name, 'ITEM'), failed && commands.retry(name, failed.id), failed && commands.drop(name, failed.id),
   )
   if (!data) return html`<${Missing} problem=${problem} />`
@@ -81,11 +82,11 @@ const list = {
     { title: 'Delayed', width: 76, class: 'num', cell: q => count(q.delayed) },
     { title: 'Failed', width: 84, class: 'num', cell: q => html`<${Flag} kind=${q.failed && 'warn'}>${count(q.failed)}<//>` },
   ],
-  empty: { title: 'There is no queue', command: coord('queues', 'push', 'jobs', 'hello') },
+  empty: { title: 'There is no queue', command: coord.pushItem('jobs', 'hello') },
   Details,
 }
 
 export function Queues() {
-  useCommands({ title: 'List the queues', url: '/v1/queues', coord: ['queues', 'ls'], go: 'page, _, err := coord.Ask(ctx, client, spec.ListQueues, &spec.Page{})' })
+  useCommands({ title: 'List the queues', url: '/v1/queues', coord: coord.queues(), go: 'page, _, err := coord.Ask(ctx, client, spec.ListQueues, &spec.Page{})' })
   return html`<${ListScreen} ...${list} />`
 }

@@ -1,5 +1,6 @@
 import { html, useState } from '../shared/preact.js'
-import { coord, golang, useCommands } from '../commands.js'
+import { coord } from '../cli.js'
+import { golang, useCommands } from '../commands.js'
 import { count, plural, sentence } from '../format.js'
 import { useLive, view } from '../live.js'
 import { Age, Flag, Missing, Name, SessionLink } from '../parts.js'
@@ -20,7 +21,7 @@ function Details({ name = '' }) {
   const [offset, setOffset] = useState(0)
   /** @type {Live<Page<Instance>>} */
   const { data, problem } = useLive(view('service', { name, offset }))
-  useCommands({ title: 'List the instances', url: '/v1/services/' + encodeURIComponent(name), coord: ['services', 'show', '--', name], go: golang`instances, err := discovery.Resolve(ctx, client, ${name})` })
+  useCommands({ title: 'List the instances', url: '/v1/services/' + encodeURIComponent(name), coord: coord.showService(name), go: golang`instances, err := discovery.Resolve(ctx, client, ${name})` })
   if (!data) return html`<${Missing} problem=${problem} />`
   return html`
     <${DetailsHead} name=${name}><span class="note">${plural(data.total, 'instance')}</span><//>
@@ -46,11 +47,11 @@ const list = {
     { title: 'Warning', width: 72, class: 'num', cell: s => count(s.warning) },
     { title: 'Critical', width: 72, class: 'num', cell: s => count(s.critical) },
   ],
-  empty: { title: 'No service is registered', command: coord('services', 'register', 'web', '--port', '8080') },
+  empty: { title: 'No service is registered', command: coord.exampleService() },
   Details,
 }
 
 export function Services() {
-  useCommands({ title: 'List the services', url: '/v1/services', coord: ['services', 'ls'], go: 'all, _, err := coord.Ask(ctx, client, spec.ListServices, &spec.Poll{})' })
+  useCommands({ title: 'List the services', url: '/v1/services', coord: coord.services(), go: 'all, _, err := coord.Ask(ctx, client, spec.ListServices, &spec.Poll{})' })
   return html`<${ListScreen} ...${list} />`
 }

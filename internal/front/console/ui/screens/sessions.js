@@ -1,5 +1,6 @@
 import { html, useState } from '../shared/preact.js'
-import { coord, golang, useCommands } from '../commands.js'
+import { coord } from '../cli.js'
+import { golang, useCommands } from '../commands.js'
 import { ask } from '../dialogs.js'
 import { count, date, duration, milliseconds, plural } from '../format.js'
 import { eventual, useLive, view } from '../live.js'
@@ -15,10 +16,10 @@ function Details({ name: id = '' }) {
   // Only this route has the time left. It needs a leader, and lists all nodes of the session.
   const left = useLive(session && session.ephemerals <= 50 && eventual(url)).data?.time_left
   const end = {
-    title: 'End this session', method: 'DELETE', url, coord: ['sessions', 'close', '--kill', '--', id],
+    title: 'End this session', method: 'DELETE', url, coord: coord.endSession(id),
     go: golang`_, _, err := coord.Ask(ctx, client, spec.OfSessions.Close, &spec.SessionName{ID: ${id}})`,
   }
-  useCommands({ title: 'Show this session', url, coord: ['sessions', 'show', '--', id], go: golang`session, _, err := coord.Ask(ctx, client, spec.OfSessions.Read, &spec.SessionName{ID: ${id}})` }, end)
+  useCommands({ title: 'Show this session', url, coord: coord.showSession(id), go: golang`session, _, err := coord.Ask(ctx, client, spec.OfSessions.Read, &spec.SessionName{ID: ${id}})` }, end)
   if (!session) return html`<${Missing} problem=${problem} />`
   const confirm = () => ask({
     title: `End session ${session.name || id}?`,
@@ -51,11 +52,11 @@ const list = {
     { title: 'Nodes', width: 72, class: 'num', cell: s => count(s.ephemerals) },
     { title: 'Open for', width: 100, class: 'num', cell: s => html`<${Age} since=${s.opened} />` },
   ],
-  empty: { title: 'No session is open', command: coord('sessions', 'open', '--ttl', '1m') },
+  empty: { title: 'No session is open', command: coord.exampleSession() },
   Details,
 }
 
 export function Sessions() {
-  useCommands({ title: 'List the sessions', url: '/v1/sessions', coord: ['sessions', 'ls'], go: 'page, _, err := coord.Ask(ctx, client, spec.ListSessions, &spec.SessionPage{})' })
+  useCommands({ title: 'List the sessions', url: '/v1/sessions', coord: coord.sessions(), go: 'page, _, err := coord.Ask(ctx, client, spec.ListSessions, &spec.SessionPage{})' })
   return html`<${ListScreen} ...${list} />`
 }

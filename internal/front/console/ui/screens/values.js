@@ -1,4 +1,5 @@
 // Nodes that are values of a configuration. The console changes them by a commit, so that each change is a version.
+import { coord } from '../cli.js'
 import { golang } from '../commands.js'
 import { eventual, nodeURL, useLive } from '../live.js'
 import { failure, send } from '../socket.js'
@@ -22,12 +23,11 @@ export const isValue = (app, node) => isKey(app, node.path) && !node.stat.num_ch
 /** @type {(path: string, value: string | null, comment?: string) => Command} */
 export function committing(path, value, comment = '') {
   const [, , app, key] = path.split('/')
-  const flags = [...(comment ? ['-m', comment] : []), '--', app, key]
   return {
     method: 'PUT', url: `/v1/config/${encodeURIComponent(app)}?merge`, body: JSON.stringify({ values: { [key]: value }, comment }),
     ...(value === null
-      ? { title: 'Delete it in a new version', coord: ['config', 'rm', ...flags], go: golang`version, err := config.Delete(ctx, client, ${app}, []string{${key}})` }
-      : { title: 'Set a value in a new version', coord: ['config', 'set', ...flags, value], go: golang`version, err := config.Set(ctx, client, ${app}, map[string]string{${key}: ${value}})` }),
+      ? { title: 'Delete it in a new version', coord: coord.deleteValues(app, [key], comment), go: golang`version, err := config.Delete(ctx, client, ${app}, []string{${key}})` }
+      : { title: 'Set a value in a new version', coord: coord.setValues(app, [`${key}=${value}`], comment), go: golang`version, err := config.Set(ctx, client, ${app}, map[string]string{${key}: ${value}})` }),
   }
 }
 

@@ -1,0 +1,100 @@
+// All command lines of coord that the console offers. They are in one table, so that a test can run
+// each of them. People paste them, so every name is quoted.
+
+/** The path below which a proxy serves the member; "" for none. */
+export const prefix = new URL('..', location.href).pathname.slice(0, -1)
+
+// The default port of an endpoint isn't that of its scheme.
+const port = location.port || (location.protocol === 'https:' ? 443 : 80)
+const member = `${location.protocol}//${location.hostname}:${port}${prefix}`
+const isDefault = /^http:\/\/(localhost|127\.0\.0\.1):7070$/.test(member)
+const endpoint = isDefault ? [] : ['--endpoints', prefix ? member : member.replace('http://', '')]
+
+export const quote = (word = '') =>
+  /^[\w./:@=-]+$/.test(word) && word[0] !== '=' ? word : `'${word.replaceAll("'", `'\\''`)}'`
+
+/**
+ * Returns a command line for this member. It has "--" only if an argument looks like a flag.
+ * @type {(command: string, args?: string[], flags?: string[]) => string}
+ */
+function line(command, args = [], flags = []) {
+  const dashed = args.some(arg => /^-./.test(arg))
+  const words = dashed ? [...flags, ...endpoint, '--', ...args] : [...flags, ...args, ...endpoint]
+  return ['coord', command, ...words.map(quote)].join(' ')
+}
+
+/**
+ * Returns a flag, or nothing if its value is empty.
+ * @type {(name: string, value: string | number | boolean) => string[]}
+ */
+const flag = (name, value) => (!value ? [] : value === true ? [name] : [name, String(value)])
+
+export const coord = {
+  status: () => line('status'),
+  statusAsJSON: () => line('status -o json'),
+  whoAmI: () => line('whoami'),
+  testRule: (who = '', path = '') => line('rules test', [who, path]),
+
+  /**
+   * A step of a repair that the member advises. A command that works on files, such as restore, has
+   * no --endpoints, and a step names it only with --help.
+   */
+  repair(/** @type {string[]} */ words) {
+    if (words[0] !== 'coord') return words.join(' ')
+    const complete = words.includes('--help') || words.includes('--endpoints')
+    return [...words, ...(complete ? [] : endpoint)].map(quote).join(' ')
+  },
+
+  get: (path = '') => line('get', [path]),
+  children: (path = '') => line('ls', [path]),
+  create: (path = '', data = '') => line('create -p', [path, data]),
+  set: (path = '', data = '') => line('set -p', [path, data]),
+  setFromFile: (path = '', version = 0) =>
+    line('set', [path, '-'], ['--if-version', String(version)]) + ' < FILE',
+  delete: (path = '', version = 0, recursive = false) =>
+    line('rm', [path], ['--if-version', String(version), ...flag('-R', recursive)]),
+  watch: (path = '', since = '') => line('watch -R', [path], ['--since', since]),
+  history: (path = '') => line('history', [path]),
+  undo: (path = '', to = '', deleted = '') =>
+    line('undo', [path], deleted ? ['--deleted', deleted] : ['--to', to]),
+  export: (path = '') => line('export', [path]),
+  import: (path = '', file = '', prune = false, dryRun = false) =>
+    line('import', [path, file], [...flag('--prune', prune), ...flag('--dry-run', dryRun)]),
+
+  locks: () => line('locks ls'),
+  exampleLock: () => line('lock nightly') + ' -- sleep 60',
+  showLock: (name = '') => line('locks show', [name]),
+  breakLock: (name = '', token = '') => line('locks break', [name], ['--token', token]),
+
+  elections: () => line('elections ls'),
+  exampleElection: () => line('elect scheduler') + ' -- sleep 60',
+  showElection: (name = '') => line('elections show', [name]),
+  transfer: (name = '', to = '') => line('elections transfer', [name], ['--to', to]),
+
+  sessions: () => line('sessions ls'),
+  exampleSession: () => line('sessions open --ttl 1m'),
+  showSession: (id = '') => line('sessions show', [id]),
+  endSession: (id = '') => line('sessions close --kill', [id]),
+
+  services: () => line('services ls'),
+  exampleService: () => line('services register web --port 8080'),
+  showService: (name = '') => line('services show', [name]),
+
+  queues: () => line('queues ls'),
+  showQueue: (name = '') => line('queues show', [name]),
+  pushItem: (name = '', data = '') => line('queues push', [name, data]),
+  cancelItem: (name = '', id = '') => line('queues cancel', [name, id]),
+  retryItem: (name = '', id = '') => line('queues retry', [name, id]),
+  dropItem: (name = '', id = '') => line('queues drop', [name, id]),
+
+  applications: () => line('config ls'),
+  values: (app = '') => line('config get', [app]),
+  setValues: (app = '', assignments = [''], comment = '') =>
+    line('config set', [app, ...assignments], flag('-m', comment)),
+  deleteValues: (app = '', keys = [''], comment = '') =>
+    line('config rm', [app, ...keys], flag('-m', comment)),
+  versions: (app = '') => line('config history', [app]),
+  changesSince: (app = '', version = 0) => line('config diff', [app, String(version)]),
+  rollBack: (app = '', version = 0, comment = '') =>
+    line('config rollback', [app, String(version)], flag('-m', comment)),
+}
