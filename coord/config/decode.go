@@ -98,9 +98,11 @@ func (d *decoder) field(t reflect.Type, f reflect.StructField, prefix, tag strin
 }
 
 // nests reports whether t is a struct whose fields have their own keys, and not a struct that is decoded from one text.
-func nests(t reflect.Type) bool {
+func nests(t reflect.Type) bool { return t.Kind() == reflect.Struct && !decodesItself(t) }
+
+func decodesItself(t reflect.Type) bool {
 	p := reflect.PointerTo(t)
-	return t.Kind() == reflect.Struct && !p.Implements(textual) && !p.Implements(jsonable)
+	return p.Implements(textual) || p.Implements(jsonable)
 }
 
 // decode decodes the values into a value that already has the defaults. A field without a key keeps its default.

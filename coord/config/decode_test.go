@@ -90,6 +90,7 @@ func TestWrongValues(t *testing.T) {
 	for key := range wrong {
 		values[key] = secret
 	}
+	values["l"] = "[" + secret // without the bracket, it is a list of one item
 	var x everything
 	err := decodeInto(&x, true, values)
 	if err == nil {
@@ -105,7 +106,7 @@ func TestWrongValues(t *testing.T) {
 	}
 	for text, what := range map[string]string{
 		`{"X":1,"Z":2}`: `no field for the key "Z"`, `{"X":"a"}`: `"X" isn't an integer`, `{"X":1}{}`: "isn't valid JSON",
-		`{"X":1`: "isn't valid JSON", "": "isn't valid JSON",
+		`{"X":1`: "isn't valid JSON",
 	} {
 		err := decodeInto(&x, true, map[string]string{"in.x": "1", "doc": text})
 		if err == nil || !strings.Contains(err.Error(), what) {

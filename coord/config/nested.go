@@ -10,18 +10,22 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/coord-kv/coord/internal/recipe/appconfig"
 )
 
 // This file decodes values that consist of other values. coord config set -f stores a mapping as keys with dots, and a
 // list as JSON whose scalars have the types of YAML, not those of the program.
 
-// parts are the texts of one value, by the rest of their keys: "" for the value's own key, and ".a.b" for a key below it.
+// parts are the texts of one value, by the rest of their keys: "" for the value's own key, and
+// ".a.b" or "[0].a" for a key below it.
 type parts map[string]string
 
 // filler decodes parts.
 type filler struct {
 	strict bool // a key without a field is an error
 	json   bool // the parts are the members of a JSON value
+	inList bool // required has no effect
 }
 
 // composite reports whether a value of the type can be decoded from the keys below its own.
@@ -38,29 +42,97 @@ func pointee(t reflect.Type) reflect.Type {
 	return t
 }
 
-// fill decodes the value with this key. Its own text has precedence over the keys below it. fill never writes to memory
-// that to refers to, because the defaults and earlier versions may refer to it too.
+// fill decodes the value with this key. Its own text has precedence over the keys below it, unless
+// it is a placeholder. fill never writes to memory that to refers to, because the defaults and
+// earlier versions may refer to it too.
 func (f filler) fill(to reflect.Value, key string, ps parts) error {
 	t := to.Type()
-	if text, ok := ps[""]; ok {
-		delete(ps, "")
-		var errs []error
-		if err := f.parse(to, text); err != nil {
-			errs = append(errs, fmt.Errorf("the value of %s %w", quoted(key), err))
+	text, hasText := ps[""]
+	below, unknown := parts{}, parts{}
+	for rest, value := range ps {
+		switch {
+		case rest == "":
+		case accepts(t, rest) && appconfig.IsPlaceholder(text):
+			below[rest] = value
+		default:
+			unknown[rest] = value
 		}
-		return together(append(errs, f.unknown(key, ps)...))
 	}
+
+	var errs []error
+	var err error
 	switch {
+	case hasText && len(below) == 0:
+		err = f.fromText(to, key, text)
+	case len(below) > 0 || nests(t):
+		err = f.fromKeys(to, key, below)
+	}
+	if err != nil {
+		errs = append(errs, err)
+	}
+	return together(append(errs, f.unknown(key, unknown)...))
+}
+
+// accepts reports whether a value of the type can have a part with this rest of a key.
+func accepts(t reflect.Type, rest string) bool {
+	if rest == "" || rest[0] == '.' {
+		return rest == "" || composite(t)
+	}
+	before, _, _ := appconfig.CutIndex(rest)
+	return before == "" && isList(t)
+}
+
+// fromText decodes a value from its own key. A file's null is stored as the empty text. That stays
+// invalid for a number or a boolean, so that a script's unset variable can't make a limit 0.
+func (f filler) fromText(to reflect.Value, key, text string) error {
+	t := to.Type()
+	switch items := commaList(t, text); {
+	case f.json:
+	case items != nil:
+		return f.fromKeys(to, key, items)
+	case text != "":
+	case nests(t):
+		return f.fromKeys(to, key, nil)
+	case isList(t), isMap(t), f.isNull(t, parts{"": text}):
+		to.SetZero()
+		return nil
+	}
+
+	err := f.parse(to, text)
+	switch {
+	case err == nil:
+		return nil
+	case text == "":
+		return fmt.Errorf("the value of %s %w: it is empty", quoted(key), err)
+	}
+	return fmt.Errorf("the value of %s %w", quoted(key), err)
+}
+
+// isNull reports whether a pointer has only an empty text, which isn't a value of its type. Such a
+// key counts as missing, so a program that relies on required or on a default never gets nil.
+func (f filler) isNull(t reflect.Type, ps parts) bool {
+	text, ok := ps[""]
+	isEmpty := ok && text == "" && len(ps) == 1
+	return isEmpty && t.Kind() == reflect.Pointer && f.parse(reflect.New(t).Elem(), "") != nil
+}
+
+// fromKeys decodes a value from the keys below its own.
+func (f filler) fromKeys(to reflect.Value, key string, ps parts) error {
+	switch t := to.Type(); {
 	case t.Kind() == reflect.Pointer:
-		return f.fill(renew(to), key, ps)
+		return f.fromKeys(renew(to), key, ps)
 	case nests(t):
 		return f.structure(to, key, innerFields(t), ps)
-	case t.Kind() == reflect.Map && !reflect.PointerTo(t).Implements(jsonable):
+	case isMap(t):
 		return f.mapping(to, key, ps)
+	case isList(t):
+		return f.indexedList(to, key, ps)
 	}
 	text, _ := json.Marshal(ps.tree()) // can't fail: the values are strings and valid JSON
-	return f.fill(to, key, parts{"": string(text)})
+	return f.fromText(to, key, string(text))
 }
+
+func isMap(t reflect.Type) bool { return t.Kind() == reflect.Map && !decodesItself(t) }
 
 func quoted(key string) string { return strconv.Quote(strings.TrimPrefix(key, ".")) }
 
@@ -103,6 +175,7 @@ func (f filler) structure(to reflect.Value, key string, fields []field, ps parts
 	for rest, text := range ps {
 		i, below := find(fields, rest)
 		switch {
+		case i < 0 && (text == "" || text == "{}") && !f.json && isSection(fields, rest):
 		case i < 0 || (f.json && below != ""):
 			unknown[rest] = text
 		case byField[i] == nil:
@@ -114,10 +187,15 @@ func (f filler) structure(to reflect.Value, key string, fields []field, ps parts
 	var errs []error
 	for i, x := range fields {
 		var err error
+		required := x.required && !f.json && !f.inList
 		switch at := key + "." + x.key; {
+		case f.isNull(x.typ, byField[i]):
+			if required {
+				err = fmt.Errorf("the key %s is required, but empty", quoted(at))
+			}
 		case byField[i] != nil || nests(x.typ):
 			err = f.fill(x.in(to), at, byField[i])
-		case x.required && !f.json:
+		case required:
 			err = fmt.Errorf("the key %s is missing", quoted(at))
 		}
 		if err != nil {
@@ -127,15 +205,20 @@ func (f filler) structure(to reflect.Value, key string, fields []field, ps parts
 	return together(append(errs, f.unknown(key, unknown)...))
 }
 
+// isSection reports whether some fields have keys below this one, as those of a nested struct do.
+func isSection(fields []field, key string) bool {
+	return slices.ContainsFunc(fields, func(x field) bool { return strings.HasPrefix(x.key, key[1:]+".") })
+}
+
 // find returns the index of the field that a key belongs to, or -1, and the rest of the key. The longest name wins.
 func find(fields []field, key string) (int, string) {
-	for end := len(key); end > 0; end = strings.LastIndexByte(key[:end], '.') {
+	for end := len(key); end > 0; end = strings.LastIndexAny(key[:end], ".[") {
 		name := key[1:end]
 		i := slices.IndexFunc(fields, func(x field) bool { return x.key == name })
 		if i < 0 {
 			i = slices.IndexFunc(fields, func(x field) bool { return x.alias != "" && strings.EqualFold(x.alias, name) })
 		}
-		if i >= 0 && (end == len(key) || composite(fields[i].typ)) {
+		if i >= 0 && accepts(fields[i].typ, key[end:]) {
 			return i, key[end:]
 		}
 	}
@@ -189,6 +272,9 @@ func (f filler) mapping(to reflect.Value, key string, ps parts) error {
 	to.Set(reflect.MakeMapWithSize(t, len(entries)))
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
+		if f.isNull(t.Elem(), entries[name]) {
+			continue
+		}
 		k, v := reflect.New(t.Key()).Elem(), reflect.New(t.Elem()).Elem()
 		if err := (filler{}).parse(k, name[1:]); err != nil {
 			errs = append(errs, fmt.Errorf("the last part of the key %s %w", quoted(key+name), err))
@@ -212,11 +298,14 @@ func (f filler) entries(ps parts, elem reflect.Type) (entries map[string]parts, 
 	}
 	for key, text := range ps {
 		end := nextDot(key, 0)
-		_, taken := ps[key[:end]]
+		taken := !appconfig.IsPlaceholder(ps[key[:end]])
 		switch {
+		case !f.json && isList(elem):
+			list, _, _ := appconfig.CutIndex(key)
+			end = len(list)
 		case f.json || !composite(elem) || (taken && !isStruct):
 			end = len(key)
-		case isStruct:
+		case isStruct && (end < len(key) || text != ""): // an empty key with a dot may be an unknown field
 			for ; end < len(key); end = nextDot(key, end) {
 				if i, _ := find(fields, key[end:]); i >= 0 {
 					break
@@ -244,12 +333,14 @@ func nextDot(key string, i int) int {
 // tree returns the parts as a value for encoding/json. A text that is a number, a boolean, a list or an object in JSON
 // becomes that, because the keys don't store the types of YAML.
 func (ps parts) tree() any {
-	if text, ok := ps[""]; ok {
+	if text, ok := ps[""]; ok && len(ps) == 1 {
 		if json.Valid([]byte(text)) && text == strings.TrimSpace(text) && text[0] != '"' && text != "null" {
 			return json.RawMessage(text)
 		}
 		return text
 	}
+
+	delete(ps, "") // a placeholder
 	object := map[string]any{}
 	entries, _ := filler{}.entries(ps, reflect.TypeFor[any]())
 	for name, below := range entries {
@@ -274,16 +365,15 @@ func (f filler) document(to reflect.Value, text string) error {
 	}
 	to.SetZero()
 	text, f.json = strings.TrimSpace(text), true
-	p, k := reflect.PointerTo(t), t.Kind()
-	switch {
+	switch k := t.Kind(); {
 	case k == reflect.Pointer:
 		return f.document(renew(to), text)
 	case text[0] != '[' && text[0] != '{' && scalar(t):
 		_ = json.Unmarshal([]byte(text), &text) // numbers and booleans stay as they are written
 		return filler{}.parse(to, text)
-	case p.Implements(textual) || p.Implements(jsonable):
+	case decodesItself(t):
 	case text[0] == '[' && (k == reflect.Slice || k == reflect.Array):
-		return within(t, f.list(to, text))
+		return within(t, f.jsonList(to, text))
 	case text[0] == '{' && (k == reflect.Map || k == reflect.Struct):
 		var members map[string]json.RawMessage
 		_ = json.Unmarshal([]byte(text), &members) // the text is a valid object
@@ -291,7 +381,7 @@ func (f filler) document(to reflect.Value, text string) error {
 		for name, member := range members {
 			ps["."+name] = string(member)
 		}
-		return within(t, f.fill(to, "", ps))
+		return within(t, f.fromKeys(to, "", ps))
 	}
 	return notJSON(t, err)
 }
@@ -300,21 +390,6 @@ func (f filler) document(to reflect.Value, text string) error {
 func scalar(t reflect.Type) bool {
 	k := t.Kind()
 	return !composite(t) && (reflect.PointerTo(t).Implements(textual) || isBytes(t) || (k != reflect.Slice && k != reflect.Array))
-}
-
-// list decodes a valid JSON array.
-func (f filler) list(to reflect.Value, text string) error {
-	var items []json.RawMessage
-	_ = json.Unmarshal([]byte(text), &items)
-	if to.Kind() == reflect.Slice {
-		to.Set(reflect.MakeSlice(to.Type(), len(items), len(items)))
-	}
-	for i := range min(len(items), to.Len()) {
-		if err := f.fill(to.Index(i), strconv.Itoa(i), parts{"": string(items[i])}); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func within(t reflect.Type, err error) error {

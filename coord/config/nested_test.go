@@ -76,14 +76,14 @@ day: 2026-01-02
 		t.Errorf("the defaults have changed: %+v", defaults)
 	}
 	for file, want := range map[string]string{
-		"limits: {ann: hunter2}":              `the value of "limits.ann" isn't an integer`,
-		"regions: {eu: {x: hunter2}}":         `the last part of the key "regions.eu.x" isn't an integer`,
-		"hosts: {a: {typo: hunter2}}":         `there is no field for the key "hosts.a.typo"`,
-		"spare: {timeout: 1s}":                `the key "spare.host_name" is missing`,
-		"backends: [{timeout: hunter2}]":      `"timeout" isn't a duration`,
-		"enabled: {x: hunter2}":               `there is no field for the key "enabled.x"`,
-		"{limits: '{}', limits.ann: hunter2}": `there is no field for the key "limits.ann"`,
-		`raw: '{"hunter2'`:                    `the value of "raw" isn't valid JSON`,
+		"limits: {ann: hunter2}":             `the value of "limits.ann" isn't an integer`,
+		"regions: {eu: {x: hunter2}}":        `the last part of the key "regions.eu.x" isn't an integer`,
+		"hosts: {a: {typo: hunter2}}":        `there is no field for the key "hosts.a.typo"`,
+		"spare: {timeout: 1s}":               `the key "spare.host_name" is missing`,
+		"backends: [{timeout: hunter2}]":     `"timeout" isn't a duration`,
+		"enabled: {x: hunter2}":              `there is no field for the key "enabled.x"`,
+		`{limits: '{"a":1}', limits.ann: 2}`: `there is no field for the key "limits.ann"`,
+		`raw: '{"hunter2'`:                   `the value of "raw" isn't valid JSON`,
 	} {
 		err := decodeFile(t, new(fromFile), true, file)
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {

@@ -64,8 +64,11 @@ type binding struct {
 	file     string
 }
 
-// Default sets the values of fields whose keys don't exist. For a path, it is the value while the node doesn't exist.
-// Without this option, fields have their zero value, and a path must exist.
+// Default sets the values of fields whose keys don't exist. For a path, it is the value until the
+// node is created. Without this option, fields have their zero value, and a path must exist.
+//
+// Deleting the node, or a whole application, doesn't bring back the default in a running program,
+// because the deletion may be an accident: see ErrDeleted. To turn a flag off, set it to false.
 //
 // Bind copies v with its maps, slices and pointers, except unexported fields and those with the tag config:"-". A field
 // whose key exists is decoded from its zero value.
@@ -148,6 +151,14 @@ type state[T any] struct {
 // Texts such as yes, off, 1_000, 0x1f, .inf and 2026-01-02 fit a string, or the boolean, number or time.Time that YAML
 // means; 010 is 10. The fields of a struct in a map, a list or a pointer are found by their config tags or their names in
 // JSON; required has no effect inside a list.
+//
+// In an application, a slice or an array also takes the lists of a properties file: hosts=a, b, or
+// the keys hosts[0], hosts[1] and servers[0].port, without gaps in their numbers.
+//
+// A file's null, or a key without a value, is stored as the empty text. It gives an empty list, map
+// or string, also for *string and any. For a struct or another pointer, the key counts as missing.
+// For a number, a boolean or a duration, it is invalid. If a key has a value and also keys below it,
+// these count only if the value is empty, {} or [].
 func Bind[T any](ctx context.Context, c Source, name string, opts ...Option) (*Value[T], error) {
 	b := binding{every: 10 * time.Second, first: 10 * time.Second}
 	for _, o := range opts {

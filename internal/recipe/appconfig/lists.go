@@ -1,0 +1,75 @@
+package appconfig
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+)
+
+// A list is stored as its file has it: as one value, or with a key for each item, such as hosts[0]
+// and servers[1].port. This file has the rules for the second form.
+
+var index = regexp.MustCompile(`\[(0|[1-9][0-9]{0,8})\]`)
+
+// IsPlaceholder reports whether a value is what a file's null, empty mapping or empty list is
+// stored as. Keys below such a value have precedence over it, because they were added to it.
+func IsPlaceholder(value string) bool { return value == "" || value == "{}" || value == "[]" }
+
+// CutIndex splits a key around its first index: servers[1].port is servers, 1 and .port.
+// Without one, it returns the key and -1.
+func CutIndex(key string) (list string, i int, rest string) {
+	for _, at := range index.FindAllStringIndex(key, -1) {
+		if rest := key[at[1]:]; rest == "" || rest[0] == '.' || rest[0] == '[' {
+			i, _ := strconv.Atoi(key[at[0]+1 : at[1]-1]) // at most nine digits
+			return key[:at[0]], i, rest
+		}
+	}
+	return key, -1, ""
+}
+
+// Items groups the values of a list by the index that their keys begin with, and removes that index.
+// A gap is an error, because closing it would give the later items other numbers.
+func Items(list string, values map[string]string) ([]map[string]string, error) {
+	byIndex := map[int]map[string]string{}
+	for key, value := range values {
+		before, i, rest := CutIndex(key)
+		if before != "" || i < 0 {
+			continue
+		}
+		if byIndex[i] == nil {
+			byIndex[i] = map[string]string{}
+		}
+		byIndex[i][rest] = value
+	}
+
+	items := make([]map[string]string, len(byIndex))
+	for i := range items {
+		items[i] = byIndex[i]
+		if items[i] == nil {
+			return nil, fmt.Errorf("the list %q has no item [%d]; number its items from 0, without gaps", list, i)
+		}
+	}
+	return items, nil
+}
+
+// StaleItems returns the sorted keys that only earlier has, of the lists that later defines anew.
+// Without an item [0], later defines no list: it changes single items, or a map such as pages[404].
+func StaleItems(earlier, later map[string]string) []string {
+	defined := map[string]bool{}
+	for key := range later {
+		defined[key] = true
+		for _, at := range index.FindAllStringIndex(key, -1) {
+			if key[at[0]:at[1]] == "[0]" {
+				defined[key[:at[0]]] = true
+			}
+		}
+	}
+
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(earlier)), func(key string) bool {
+		_, stays := later[key]
+		isItem := slices.ContainsFunc(index.FindAllStringIndex(key, -1), func(at []int) bool { return defined[key[:at[0]]] })
+		return stays || (!defined[key] && !isItem)
+	})
+}
