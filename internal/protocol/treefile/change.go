@@ -5,10 +5,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/coord-kv/coord/op"
 )
@@ -119,56 +117,4 @@ func kindText(kind op.NodeKind, ttl time.Duration) string {
 		return "ttl " + ttl.String()
 	}
 	return kind.String()
-}
-
-const (
-	previewBytes = 72
-	previewLines = 20
-)
-
-// dataDifference shows two values. Of long texts, it shows the lines from the first that differs to the last.
-func dataDifference(from, to []byte) []string {
-	if from == nil || to == nil || !isText(from) || !isText(to) || max(len(from), len(to)) <= previewBytes {
-		return []string{Preview(from) + " -> " + Preview(to)}
-	}
-	same := 0
-	for same < min(len(from), len(to)) && from[same] == to[same] {
-		same++
-	}
-	start := bytes.LastIndexByte(from[:same], '\n') + 1
-	where := fmt.Sprintf("from line %d", 1+bytes.Count(from[:start], []byte("\n")))
-	if same-start > previewBytes/2 { // otherwise the preview could end before the difference
-		for start = same - previewBytes/4; !utf8.RuneStart(from[start]); {
-			start--
-		}
-		where = fmt.Sprintf("from byte %d", start+1)
-	}
-	old, new := bytes.Split(from[start:], []byte("\n")), bytes.Split(to[start:], []byte("\n"))
-	for len(old) > 0 && len(new) > 0 && bytes.Equal(old[len(old)-1], new[len(new)-1]) {
-		old, new = old[:len(old)-1], new[:len(new)-1]
-	}
-	return slices.Concat([]string{where + ":"}, previews("- ", old), previews("+ ", new))
-}
-
-func previews(mark string, lines [][]byte) (list []string) {
-	for i, line := range lines {
-		if i == previewLines {
-			return append(list, fmt.Sprintf("%s… (%d lines in all)", mark, len(lines)))
-		}
-		list = append(list, mark+Preview(line))
-	}
-	return list
-}
-
-// Preview returns the beginning of data for a line of a difference.
-func Preview(data []byte) string {
-	switch {
-	case data == nil:
-		return "null"
-	case !isText(data):
-		return fmt.Sprintf("(%d bytes, not text)", len(data))
-	case len(data) > previewBytes:
-		return strconv.Quote(strings.ToValidUTF8(string(data[:previewBytes]), "")) + fmt.Sprintf("… (%d bytes)", len(data))
-	}
-	return strconv.Quote(string(data))
 }

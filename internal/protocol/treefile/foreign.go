@@ -56,7 +56,7 @@ func (x *foreign) file(size int) (*File, error) {
 	if len(x.pairs) == 0 {
 		return nil, errorAt(0, "the export has no keys; check the prefix that it was made with")
 	}
-	f := &File{bytes: size}
+	f := &File{bytes: size, foreign: true}
 	keysOnly := x.etcd && !slices.ContainsFunc(x.pairs, func(p pair) bool { return p.Value != "" })
 	entries, owners := map[string]*entry{}, map[string]*pair{}
 	wrong := &KeysError{}

@@ -23,6 +23,7 @@ const MaxBytes = 256 << 20
 type File struct {
 	entries []*entry
 	bytes   int
+	foreign bool     // from Consul or etcd
 	partial bool     // the export says that it lacks keys
 	lost    []string // warnings of what the file has, and nodes can't have
 }

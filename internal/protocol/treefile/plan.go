@@ -91,6 +91,9 @@ func (f *File) Plan(root string, src Source, limits op.Limits, mode Mode) (*Plan
 	if len(jobs) > 0 { // a period finds the record of its run by its czxid
 		p.Warnings = append(p.Warnings, "an imported period of coord once counts as unfinished, so these jobs can run again: "+some(jobs))
 	}
+	if f.foreign {
+		p.warnOfNestedKeys(want)
+	}
 	if len(unknown) > 0 {
 		p.Warnings = append(p.Warnings, WarnOfUnknownSequences(some(unknown)))
 	}
