@@ -46,8 +46,9 @@ type expander func(text string, line int, earlier map[string]string) (string, er
 // escapedDollar stands for \$ in double quotes until the value is expanded. No text has this byte.
 const escapedDollar = "\x00"
 
-// parseEnv returns the values by name.
-func parseEnv(text string, expand expander) (map[string]string, error) {
+// parseEnv returns the values by name. Of two lines with one name, the last one counts, unless
+// repeated returns an error.
+func parseEnv(text string, expand expander, repeated func(line int, name string, first int) error) (map[string]string, error) {
 	values, first := map[string]string{}, map[string]int{}
 	for line := 1; text != ""; {
 		here, after, _ := strings.Cut(text, "\n")
@@ -62,7 +63,9 @@ func parseEnv(text string, expand expander) (map[string]string, error) {
 		}
 		name := m[1]
 		if first[name] != 0 {
-			return nil, duplicateKey(line, name, first[name])
+			if err := repeated(line, name, first[name]); err != nil {
+				return nil, err
+			}
 		}
 		value, left, err := envValue(text[len(m[0]):])
 		if err == nil && !strings.HasPrefix(strings.TrimLeft(text[len(m[0]):], blank), "'") {
@@ -91,11 +94,10 @@ func envValue(s string) (value, rest string, err error) {
 		if value, rest, err = quoted(in); err != nil {
 			return "", "", err
 		}
-		behind, after, _ := strings.Cut(rest, "\n")
-		behind = strings.Trim(behind, blank)
-		if behind != "" && behind[0] != '#' {
+		if !endsLine(rest) {
 			return "", "", errors.New("there is text after the closing quote; put the whole value in one pair of quotes")
 		}
+		_, after, _ := strings.Cut(rest, "\n")
 		return value, after, nil
 	}
 	value, rest, _ = strings.Cut(s, "\n")
@@ -133,17 +135,28 @@ func quoted(s string) (value, rest string, err error) {
 	if s[0] == '"' {
 		return doubleQuoted(s[1:])
 	}
-	for {
-		in, after, ok := strings.Cut(s[1:], "'")
-		if !ok {
+
+	var b strings.Builder
+	for s = s[1:]; ; b.WriteByte('\'') {
+		in, after, ok := strings.Cut(s, "'")
+		switch {
+		case !ok:
 			return "", "", errors.New("the quote ' isn't closed")
+		case strings.HasPrefix(after, `\''`): // how shells write an apostrophe
+			s = after[len(`\''`):]
+		case strings.HasSuffix(in, `\`) && !endsLine(after): // how Compose does; 'C:\dir\' stays a path
+			in, s = in[:len(in)-1], after
+		default:
+			return b.String() + in, after, nil
 		}
-		value += in
-		if !strings.HasPrefix(after, `\''`) { // how shells write a single quote in single quotes
-			return value, after, nil
-		}
-		value, s = value+"'", after[len(`\'`):]
+		b.WriteString(in)
 	}
+}
+
+// endsLine reports whether s has at most a comment before its first line break.
+func endsLine(s string) bool {
+	s = strings.TrimLeft(s, blank)
+	return s == "" || s[0] == '\n' || s[0] == '#'
 }
 
 var escapes = map[byte]string{'n': "\n", 'r': "\r", 't': "\t", '\\': `\`, '"': `"`, '$': escapedDollar}

@@ -14,6 +14,11 @@ import (
 // The notes name the lines that other tools read differently.
 func Env(text string, limit int) (values map[string]string, notes []string, err error) {
 	x := &expansion{limit: limit}
+	repeated := func(line int, name string, first int) error {
+		notes = append(notes, fmt.Sprintf("line %d: %s is also in line %d; the later value counts, as in Docker Compose", line, name, first))
+		return nil
+	}
+
 	values, err = parseEnv(text, func(value string, line int, earlier map[string]string) (string, error) {
 		refers := reference.MatchString(value)
 		switch doubled := strings.Contains(value, "$$"); {
@@ -27,7 +32,7 @@ func Env(text string, limit int) (values map[string]string, notes []string, err 
 		}
 		x.rest, x.earlier = value, earlier
 		return x.text(0, true)
-	})
+	}, repeated)
 	return values, notes, err
 }
 

@@ -22,7 +22,7 @@ func Values(name string, raw []byte) (map[string]string, error) {
 		return nil, err
 	}
 	if IsEnv(name, text) {
-		return parseEnv(text, unexpanded)
+		return parseEnv(text, unexpanded, duplicateKey)
 	}
 	root, err := document(name, text)
 	if err == nil {
