@@ -21,5 +21,14 @@ func init() {
 		{"fallback-unchecked", "a program starts from a damaged file", []edit{
 			{"internal/recipe/appconfig/saved.go", ` || f.Sum != checksum(f.Config)`, ``},
 		}, "coord/config"},
+		{"config-placeholder-hides", "an empty mapping hides the keys that are added to it", []edit{
+			{"internal/recipe/appconfig/lists.go", ` || value == "{}"`, ``},
+		}, "internal/cli:TestFileReachesProgram"},
+		{"config-list-gap", "a list with a gap loses its last item", []edit{
+			{"internal/recipe/appconfig/lists.go", `if items[i] == nil {`, `if false {`},
+		}, "coord/config"},
+		{"config-unsafe-lower-case", "an unsafe variable is passed in lower case", []edit{
+			{"internal/recipe/appconfig/forms.go", `prefix + variableName(v.Key)`, `prefix + v.Key`},
+		}, "internal/cli:TestScenarios"},
 	}...)
 }

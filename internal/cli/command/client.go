@@ -68,7 +68,7 @@ func NewGlobals(io Stdio) *Globals {
 	f.StringVarP(&g.Output, "output", "o", "table", "output format: table, json or raw")
 	f.StringVar(&g.Consistency, "consistency", "", "consistency of reads: "+models+" (default: linearizable)")
 	f.Uint64Var(&g.minZxid, "min-zxid", 0, "oldest state that may be read")
-	f.BoolVarP(&g.Quiet, "quiet", "q", false, "print only data and errors")
+	f.BoolVarP(&g.Quiet, "quiet", "q", false, "print only data, warnings and errors")
 	f.BoolVarP(&g.Verbose, "verbose", "v", false, "print each request to standard error")
 	f.StringVar(&g.Color, "color", "auto", "when to use colours: auto, always or never; NO_COLOR means never")
 	g.tls.register(f)
@@ -271,6 +271,11 @@ func (g *Globals) Note(format string, args ...any) {
 	if !g.Quiet {
 		fmt.Fprintln(g.IO.Messages(), OneLine(fmt.Sprintf(format, args...)))
 	}
+}
+
+// Warn prints what a user must not miss, also with --quiet.
+func (g *Globals) Warn(format string, args ...any) {
+	fmt.Fprintln(g.IO.Messages(), "WARNING: "+OneLine(fmt.Sprintf(format, args...)))
 }
 
 // Invocation is one run of a command: its flags, a client and the output.

@@ -138,14 +138,14 @@ func noteCopies(ctx context.Context, a *command.Invocation, path string) {
 	versions := app + "/.history"
 	switch {
 	case op.Within(appconfig.Dir, path):
-		warn(a, "each configuration keeps its own versions in %s/APP/.history, which its readers still see; delete that subtree, and erase the history again", appconfig.Dir)
+		a.Warn("each configuration keeps its own versions in %s/APP/.history, which its readers still see; delete that subtree, and erase the history again", appconfig.Dir)
 	case op.Parent(app) == appconfig.Dir:
 		erase := "coord history clear " + command.Pasteable(app)
 		switch res, err := (&subtreeReader{a: a}).read(ctx, &op.Exists{Path: versions}, op.Eventual); {
 		case err == nil && res.Stat != nil, err != nil && !errors.Is(err, coord.ErrDenied):
-			warn(a, "the configuration keeps its own versions, which coord config history still shows; to erase them: coord rm -R %s && %s", command.Pasteable(versions), erase)
+			a.Warn("the configuration keeps its own versions, which coord config history still shows; to erase them: coord rm -R %s && %s", command.Pasteable(versions), erase)
 		case path != app:
-			warn(a, "the history of the configuration's versions may have the value too; to erase it: %s", erase)
+			a.Warn("the history of the configuration's versions may have the value too; to erase it: %s", erase)
 		}
 	}
 	a.Note("the write-ahead log, checkpoints and backups keep old values until they are replaced: change a password anyway")

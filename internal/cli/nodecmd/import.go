@@ -46,7 +46,7 @@ func (o *applyFlags) confirm(a *command.Invocation, root string, changes, deleti
 		return false, &command.Error{Code: command.ExitOther, Err: errors.New("nothing was changed"), Why: "the response was not yes"}
 	}
 	if deletions > 0 && !o.yes && !atTerminal(a) {
-		warn(a, "this %s deletes %s without asking, because there is no terminal; --dry-run shows them first", a.Cmd.Name(), phrase.Plural(deletions, "node"))
+		a.Warn("this %s deletes %s without asking, because there is no terminal; --dry-run shows them first", a.Cmd.Name(), phrase.Plural(deletions, "node"))
 	}
 	return true, nil
 }
@@ -188,11 +188,6 @@ func atTerminal(a *command.Invocation) bool {
 	return command.IsTerminal(a.IO.In) && command.IsTerminal(a.IO.Err)
 }
 
-// warn prints what a user must not miss, also with --quiet.
-func warn(a *command.Invocation, format string, args ...any) {
-	fmt.Fprintln(a.IO.Messages(), "WARNING: "+command.OneLine(fmt.Sprintf(format, args...)))
-}
-
 // plan reads the file and the subtree.
 func (o *importFlags) plan(ctx context.Context, a *command.Invocation, root, name string) (*treefile.Plan, error) {
 	name, err := userfile.Path(name)
@@ -301,7 +296,7 @@ func showPlan(a *command.Invocation, plan *treefile.Plan) error {
 		a.Note("%s", note)
 	}
 	for _, text := range plan.Warnings {
-		warn(a, "%s", text)
+		a.Warn("%s", text)
 	}
 	if plan.Extra > 0 {
 		a.Note("the file lacks %s, which only --prune deletes", phrase.Plural(plan.Extra, "node"))

@@ -171,11 +171,11 @@ func explainUndo(a *command.Invocation, root string, start *spec.UndoStart, end,
 	}
 	for _, text := range end.Warnings {
 		if !slices.Contains(shown.Warnings, text) {
-			warn(a, "%s", text)
+			a.Warn("%s", text)
 		}
 	}
 	if end.Lost > shown.Lost {
-		warn(a, "%s", undo.WarnOfLost(end.Lost, fmt.Sprintf("coord export %s --at %d", command.Pasteable(root), start.Zxid)))
+		a.Warn("%s", undo.WarnOfLost(end.Lost, fmt.Sprintf("coord export %s --at %d", command.Pasteable(root), start.Zxid)))
 	}
 }
 

@@ -294,7 +294,6 @@ func whoami() string {
 func configSet(g *command.Globals) *cobra.Command {
 	o := &committing{}
 	file := &valuesFile{}
-	replace := false
 	c := &cobra.Command{
 		Use:   "set APP KEY VALUE|- | APP KEY=VALUE... | APP [KEY] -f FILE",
 		Short: "Set values of an application as a new version",
@@ -308,6 +307,7 @@ value. Without KEY, it contains several values:
   properties     as Java reads them, in a file such as application.properties. ${NAME} stays as it is
   .env           assignments like those of Docker Compose, in a file such as .env, .env.production or shop.env. ${NAME} is
                  replaced by an earlier variable of the file, and never by one of your environment
+  export         the output of coord export, with --format export. The node db/url becomes the key db.url
 
 If a file has several documents, such as the profiles of Spring, the command lists them. Choose with --document.
 
@@ -326,11 +326,15 @@ Exit code 4: --if-version isn't the current version. Nothing was changed.`,
 			if err != nil {
 				return err
 			}
-			return o.set(ctx, a, args[0], values, !replace)
+			if err := o.set(ctx, a, args[0], values, !file.replace); err != nil || file.replace {
+				return err
+			}
+
+			warnOfMixedLists(ctx, a, args[0], values, len(args) == 1)
+			return nil
 		}),
 	}
 	file.addTo(c)
-	c.Flags().BoolVar(&replace, "replace", false, "delete all other keys")
 	o.addTo(c)
 	c.SetFlagErrorFunc(command.ValueFlagError)
 	return g.WithFlags(c)
@@ -363,8 +367,8 @@ func configHistory(g *command.Globals) *cobra.Command {
 	return g.WithFlags(&cobra.Command{
 		Use:   "history APP [KEY]",
 		Short: "List the stored versions, or those that changed a key",
-		Long: "List the versions that are kept, the newest first: 100, or 4 MiB of values. With KEY, those that have changed it.\n" +
-			"Exit code 3: there is none.",
+		Long: "List the versions that are kept, the newest first: 100, or 4 MiB of values. With KEY, those that have changed it,\n" +
+			"and the parts in which long values differ. Exit code 3: there is none.",
 		Example: "  coord config history shop\n  coord config history shop limit",
 		Args:    appArgs(0, 1, ""),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
@@ -390,32 +394,43 @@ func configHistory(g *command.Globals) *cobra.Command {
 				a.Out.JSON(answer.Body)
 				return nil
 			}
-			rows := [][]string{{"VERSION", "TIME", "AUTHOR", "CHANGE", "COMMENT"}}
-			for i := range h.Versions {
-				v := &h.Versions[i]
-				what := changed(&v.ConfigVersion)
-				if key != "" {
-					what = "-"
-					if v.Value != nil {
-						what = optional(*v.Value)
-					}
-				}
-				rows = append(rows, []string{strconv.FormatInt(v.Version, 10), command.Stamp(v.Time.Std()), command.Plain(v.Author), what, command.Plain(v.Comment)})
-			}
-			if a.Output == "raw" {
-				rows = rows[1:]
-			}
-			a.Out.Table(rows)
+			printVersions(a, args[0], key, h.Versions)
 			return nil
 		}),
 	})
 }
 
-func optional(v *string) string {
-	if v == nil {
-		return "-"
+// printVersions prints a history, latest first. key is "" for that of the whole application.
+func printVersions(a *command.Invocation, app, key string, versions []spec.KeyVersion) {
+	value := func(i int) *string {
+		if i == len(versions) || versions[i].Value == nil {
+			return nil
+		}
+		return *versions[i].Value
 	}
-	return command.Cell([]byte(*v))
+
+	rows := [][]string{{"VERSION", "TIME", "AUTHOR", "CHANGE", "COMMENT"}}
+	for i, v := range versions {
+		what := changed(&v.ConfigVersion)
+		if key != "" {
+			_, what = valueChange{value(i + 1), value(i)}.cells()
+		}
+		rows = append(rows, []string{strconv.FormatInt(v.Version, 10), command.Stamp(v.Time.Std()), command.Plain(v.Author), what, command.Plain(v.Comment)})
+	}
+	if a.Output == "raw" {
+		a.Out.Table(rows[1:])
+		return
+	}
+	a.Out.Table(rows)
+
+	// Neighbouring rows may show different parts of a long value, so the rows alone don't suffice.
+	for i, v := range versions {
+		c := valueChange{value(i + 1), value(i)}
+		if c.from != nil && c.to != nil && max(len(*c.from), len(*c.to)) > excerptBytes {
+			more := diffCommand(app, key, versions[i+1].Version, v.Version)
+			c.printLines(a, fmt.Sprint("version ", v.Version), more)
+		}
+	}
 }
 
 // versionArg parses the number of a version.

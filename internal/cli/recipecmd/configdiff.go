@@ -11,6 +11,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/config"
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/op"
@@ -21,7 +22,10 @@ func configDiff(g *command.Globals) *cobra.Command {
 		Use:   "diff APP [KEY] [FROM [TO]]",
 		Short: "Show the differences between two versions",
 		Long: `Show the differences between two versions, or only those of KEY. TO defaults to the current version,
-and FROM to the one before it. An argument that is a number is a version.`,
+and FROM to the one before it. An argument that is a number is a version.
+
+Of a long value, the table has the part that differs. If that doesn't fit, the changed lines follow below. With KEY,
+they are never cut.`,
 		Example: "  coord config diff shop\n  coord config diff shop 3 7\n  coord config diff shop limit 3",
 		Args:    appArgs(0, 3, ""),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
@@ -46,17 +50,45 @@ and FROM to the one before it. An argument that is a number is a version.`,
 				a.Out.JSON(answer.Body)
 				return nil
 			}
-			rows := [][]string{{"KEY", fmt.Sprintf("VERSION %d", d.From), fmt.Sprintf("VERSION %d", d.To)}}
-			for _, x := range d.Changes {
-				rows = append(rows, []string{command.Plain(x.Key), optional(x.From), optional(x.To)})
-			}
-			if a.Output == "raw" {
-				rows = rows[1:]
-			}
-			a.Out.Table(rows)
+			printDiff(a, d, key != "")
 			return nil
 		}),
 	})
+}
+
+// printDiff prints a table, and below it the changes that its cells can't hold.
+func printDiff(a *command.Invocation, d *spec.ConfigDiff, complete bool) {
+	rows := [][]string{{"KEY", fmt.Sprintf("VERSION %d", d.From), fmt.Sprintf("VERSION %d", d.To)}}
+	var long []spec.KeyChange
+	for _, x := range d.Changes {
+		c := valueChange{x.From, x.To}
+		from, to := c.cells()
+		isEdit := x.From != nil && x.To != nil
+		if _, whole := c.excerpt(); !whole && a.Output != "raw" && (complete || isEdit) {
+			from, to = sizeCell(x.From), sizeCell(x.To)
+			long = append(long, x)
+		}
+		rows = append(rows, []string{command.Plain(x.Key), from, to})
+	}
+	if a.Output == "raw" {
+		rows = rows[1:]
+	}
+	a.Out.Table(rows)
+
+	for _, x := range long {
+		more := ""
+		if !complete {
+			more = diffCommand(d.App, x.Key, d.From, d.To)
+		}
+		valueChange{x.From, x.To}.printLines(a, command.Plain(x.Key), more)
+	}
+}
+
+func sizeCell(value *string) string {
+	if value == nil {
+		return "-"
+	}
+	return "(" + phrase.Plural(len(*value), "byte") + ", see below)"
 }
 
 // diffArgs reads a key and up to two versions.
@@ -160,13 +192,14 @@ func (w *configWatcher) print(now config.Config, changes []config.Difference) {
 		w.a.Out.Line("%s", line)
 	}
 	for _, d := range changes {
+		from, to := valueChange{d.From, d.To}.cells()
 		switch {
 		case d.From == nil:
-			w.a.Out.Line("+ %s  %s", command.Plain(d.Key), optional(d.To))
+			w.a.Out.Line("+ %s  %s", command.Plain(d.Key), to)
 		case d.To == nil:
 			w.a.Out.Line("- %s", command.Plain(d.Key))
 		default:
-			w.a.Out.Line("~ %s  %s -> %s", command.Plain(d.Key), optional(d.From), optional(d.To))
+			w.a.Out.Line("~ %s  %s -> %s", command.Plain(d.Key), from, to)
 		}
 	}
 }

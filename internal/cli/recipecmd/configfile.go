@@ -2,6 +2,7 @@ package recipecmd
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -10,22 +11,25 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cli/valuefile"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
 )
 
-// valuesFile has the flags that name a file and say how to read it.
+// valuesFile has the flags that name a file, and say how to read and apply it.
 type valuesFile struct {
 	valuefile.Options
-	name string
+	name    string
+	replace bool
 }
 
 func (f *valuesFile) addTo(c *cobra.Command) {
 	command.FileVar(c.Flags(), &f.name, "file", "f", "", `file with values, or with one value; "-" is standard input`)
 	c.Flags().StringVar(&f.Format, "format", "", "format of the file: "+phrase.List(valuefile.Formats, "or")+" (default: by its name)")
 	c.Flags().IntSliceVar(&f.Documents, "document", nil, "numbers of the file's documents to load, such as 2 or 1,3; later ones override earlier ones")
+	c.Flags().BoolVar(&f.replace, "replace", false, "delete all other keys")
 }
 
 // read returns the values in the file.
@@ -45,7 +49,7 @@ func (f *valuesFile) read(a *command.Invocation) (map[string]string, error) {
 	values, notes, err := valuefile.Read(f.name, raw, f.Options)
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if bad := appconfig.CheckKey(key); bad != nil && err == nil {
-			err = fmt.Errorf("key %s; rename it, or store the whole file as one value, with a KEY before -f", detail(bad))
+			err = fmt.Errorf("key %s; rename it, or store the whole file as one value, with a KEY before -f and without --replace", detail(bad))
 		}
 	}
 	if err != nil {
@@ -53,15 +57,58 @@ func (f *valuesFile) read(a *command.Invocation) (map[string]string, error) {
 			Code: command.ExitUsage, Err: fmt.Errorf("couldn't read the values in %s", name), Why: err.Error(), Next: a.Cmd.CommandPath() + " --help",
 		}
 		if choice, ok := errors.AsType[*valuefile.ChoiceError](err); ok {
-			e.Next = cmp.Or(command.Typed(a.Cmd).Again(choice.Option, choice.Value), "add --"+choice.Option+" "+choice.Value)
-			e.Again = true
+			e.Next, e.Again = f.advise(a, choice), true
 		}
 		return nil, e
 	}
 	for _, note := range notes {
-		a.Note("%s: %s", name, note)
+		a.Warn("%s: %s", name, note)
 	}
 	return values, nil
+}
+
+// advise returns the next step. With --replace it is no ready command, because the choice is a
+// guess, and a wrong one would delete values.
+func (f *valuesFile) advise(a *command.Invocation, choice *valuefile.ChoiceError) string {
+	switch {
+	case f.replace:
+		return "add --" + choice.Option + ", and choose with care: --replace deletes every key that your choice lacks"
+	case choice.Value == "":
+		return "add --" + choice.Option
+	}
+	return cmp.Or(command.Typed(a.Cmd).Again(choice.Option, choice.Value), "add --"+choice.Option+" "+choice.Value)
+}
+
+// warnOfMixedLists names the stored keys that keep a list from being what was just set. They aren't
+// deleted, because without --replace other keys keep their values.
+func warnOfMixedLists(ctx context.Context, a *command.Invocation, app string, values map[string]*string, fromFile bool) {
+	set, lists := map[string]string{}, map[string]bool{}
+	for key, value := range values {
+		set[key] = *value
+		if list, i, _ := appconfig.CutIndex(key); i >= 0 {
+			lists[list] = true
+		}
+	}
+	if !fromFile && len(lists) == 0 {
+		return
+	}
+
+	stored, err := readConfig(ctx, a, app, spec.AppVersion{})
+	if err != nil {
+		a.Note("the values are stored, but their lists couldn't be checked for old items: %s", command.Reason(err))
+		return
+	}
+
+	for _, list := range slices.Sorted(maps.Keys(lists)) {
+		if !appconfig.IsPlaceholder(stored.Values[list]) {
+			a.Warn("%q holds a whole list, so Bind and templates ignore keys such as %q; change or delete %[1]q", list, list+"[0]")
+		}
+		delete(stored.Values, list)
+	}
+	if stale := appconfig.StaleItems(stored.Values, set); fromFile && len(stale) > 0 {
+		a.Warn("the file's lists are mixed with %s from before: %s; coord config rm deletes keys",
+			phrase.Plural(len(stale), "key"), strings.Join(stale, " "))
+	}
 }
 
 // valuesToSet reads the values from the arguments, a file or standard input.

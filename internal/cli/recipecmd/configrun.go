@@ -21,7 +21,6 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord/discovery"
-	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cli/child"
 	"github.com/coord-kv/coord/internal/cli/command"
@@ -50,7 +49,8 @@ func newConfigRun(g *command.Globals) *cobra.Command {
 		Use:   "run APP [--reload SIGNAL|--restart] [--template FILE:DEST [--check CMD]]... -- CMD [ARG...]",
 		Short: "Run a program with a configuration, and restart or reload it after changes",
 		Long: `Run a program with the values of an application as environment variables. Their names are the keys in
-capitals, with _ for characters that a variable can't have. --prefix adds a prefix.
+capitals, with _ for characters that a variable can't have. A key that has only letters, digits and _.- is also passed
+under its own name, so the variables of a .env file keep theirs. --prefix adds a prefix to both.
 
 When the configuration changes, the program is restarted: it gets SIGTERM and, after --grace, SIGKILL. With --reload
 it gets a signal instead, such as SIGHUP; its subprocesses don't. On Linux, the signal waits for a program that is
@@ -60,6 +60,9 @@ a reload, so pass the values in files:
   --template FILE:DEST   writes DEST from the template FILE, in the format of Go's text/template. {{value "db.url"}} is a
                          value that must exist, {{valueOr "limit" "20"}} a value with a default, and {{.Values}} has all
                          values. {{.App}} is the application, and {{.Version}} the version.
+                         {{range value "hosts" | parseJSON}}{{.}} {{end}} loops over a list, also one with the keys
+                         hosts[0] and hosts[1]. An item's field is {{.port}}, or {{index . "port"}} if it is optional.
+                         As in consul-template, there are also split ",", join "," and trimSpace.
                          {{range service "web"}}{{.HostPort}} {{end}} lists the passing instances of a service, with
                          further arguments only those with these tags. An instance also has .ID, .Address, .Port, .Tags
                          and .Meta. If the instances change DEST, that counts as a change of the configuration
@@ -227,68 +230,11 @@ func samePlace(name string) string {
 	return filepath.Join(dir, filepath.Base(name))
 }
 
-// maxTemplate is the maximum size of a template in bytes.
-const maxTemplate = 4 << 20
-
-// readTemplate reads the template of a flag FILE:DEST.
-func readTemplate(spec string) (m renderedFile, err error) {
-	at := strings.LastIndexByte(spec, ':')
-	if at > 2 && spec[at-2] == ':' && filepath.VolumeName(spec[at-1:]) != "" { // DEST has a drive letter
-		at -= 2
-	}
-	if at < 1 || at == len(spec)-1 {
-		return m, fmt.Errorf("%q: it is FILE:DEST", spec)
-	}
-	if m.source, err = userfile.Path(spec[:at]); err != nil {
-		return m, err
-	}
-	if m.dest, err = userfile.Path(spec[at+1:]); err != nil {
-		return m, err
-	}
-	raw, err := userfile.Read(m.source, maxTemplate)
-	if err != nil {
-		return m, err
-	}
-	text, err := userfile.Text(raw)
-	if err == nil && text == "" {
-		err = errors.New("it is empty")
-	}
-	if err != nil {
-		return m, fmt.Errorf("%s: %w", m.source, err)
-	}
-	m.template, err = template.New(filepath.Base(m.source)).Option("missingkey=error").Funcs(functions(nil, nil)).Parse(text)
-	return m, err
-}
-
-// functions returns the functions for templates.
-func functions(values map[string]string, service func(name string, tags ...string) ([]discovery.Instance, error)) template.FuncMap {
-	return template.FuncMap{
-		"service": service,
-		"value": func(key string) (string, error) {
-			v, ok := values[key]
-			if !ok {
-				return "", fmt.Errorf("there is no key %q", key)
-			}
-			return v, nil
-		},
-		"valueOr": func(key, other string) string {
-			if v, ok := values[key]; ok {
-				return v
-			}
-			return other
-		},
-	}
-}
-
 // make returns the result of a version, without writing it.
 func (s *configRunner) make(ctx context.Context, x *appConfig) (*outcome, error) {
 	s.services.begin()
 	return s.render(ctx, x)
 }
-
-// maxVariable is the size of NAME=value from which Linux refuses to start a program (MAX_ARG_STRLEN). It applies on all systems,
-// so that a configuration works on all or none.
-const maxVariable = 128 << 10
 
 // render is make with the instances in s.services.used, as far as that has them. Its files have passed their checks.
 func (s *configRunner) render(ctx context.Context, x *appConfig) (*outcome, error) {
@@ -296,33 +242,8 @@ func (s *configRunner) render(ctx context.Context, x *appConfig) (*outcome, erro
 		return s.services.list(ctx, name, tags)
 	}
 	out := &outcome{files: map[string][]byte{}, services: s.services.used}
-	list, err := appconfig.Variables(x.Values)
-	if err != nil {
-		return nil, errors.New(detail(err))
-	}
-	var unsafe []string
-	for i := range list {
-		v := &list[i]
-		v.Name = s.prefix + v.Name
-		v.Allowed = slices.Contains(s.allowed, v.Name)
-		switch assignment := v.Name + "=" + v.Value; {
-		case v.LeftOut():
-			unsafe = append(unsafe, v.Name)
-		case len(assignment) < maxVariable:
-			out.env = append(out.env, assignment)
-		case s.envFile != "" || len(s.made) > 0:
-			s.tellOnce("%s of %s: only in files, because it is too long for a variable", v.Name, s.app)
-		default:
-			return nil, fmt.Errorf("the value of %q has %d bytes, and a variable must be shorter than %d KiB; pass it with --template",
-				v.Key, len(v.Value), maxVariable>>10)
-		}
-	}
-	if len(unsafe) > 0 {
-		s.tellOnce("%s of %s: left out, because it changes what programs run; --allow-env %[1]s passes it on, --prefix renames it",
-			strings.Join(unsafe, ","), s.app)
-	}
-	if s.envFile != "" {
-		out.files[s.envFile] = appconfig.Assignments(list)
+	if err := s.addVariables(out, x.Values); err != nil {
+		return nil, err
 	}
 	for _, m := range s.made {
 		var b bytes.Buffer

@@ -17,11 +17,12 @@ import (
 	"github.com/coord-kv/coord/internal/base/datafile"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/base/userfile"
+	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
 )
 
 // Formats are the names of the formats.
-var Formats = []string{"yaml", "json", "toml", "properties", "env"}
+var Formats = []string{"yaml", "json", "toml", "properties", "env", "export"}
 
 // Options say how to read a file.
 type Options struct {
@@ -32,7 +33,7 @@ type Options struct {
 // ChoiceError is the error if the user has to choose how a file is read.
 type ChoiceError struct {
 	Why           string
-	Option, Value string // the most likely choice
+	Option, Value string // the most likely choice; Value is empty if there is none
 }
 
 func (e *ChoiceError) Error() string { return e.Why }
@@ -100,6 +101,8 @@ func parse(name string, raw []byte, format string) (sections []datafile.Section,
 	case format == "properties":
 		sections, err = propertySections(text)
 		return sections, nil, err
+	case format == "export":
+		only.Values, err = exportValues(name, raw)
 	case format == "toml":
 		only.Values, err = tomlValues(text)
 	case format == "env", format == "" && datafile.IsEnv(name, text):
@@ -115,6 +118,23 @@ func parse(name string, raw []byte, format string) (sections []datafile.Section,
 		return sections, nil, err
 	}
 	return []datafile.Section{only}, notes, err
+}
+
+// exportValues reads a file of coord export.
+func exportValues(name string, raw []byte) (map[string]string, error) {
+	file, err := treefile.Parse(name, raw)
+	if errors.Is(err, datafile.ErrEmpty) {
+		return nil, errors.New("it is empty, so the export has probably failed")
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	values, err := file.Values()
+	if err == nil && len(values) == 0 {
+		err = errors.New("no node below the exported path has a value")
+	}
+	return values, err
 }
 
 var (
@@ -141,6 +161,8 @@ func withLikelyFormat(err error, name string, raw []byte) error {
 		return fmt.Errorf("%w\nit is read as .env; for another format, add --format", err)
 	case !tomlTable.MatchString(text):
 		return &ChoiceError{"its name doesn't tell its format; it looks like Java's properties, or like .env (--format env)", "format", "properties"}
+	default:
+		return fmt.Errorf("it looks like an INI file, which can only be stored as one value, with a KEY before -f and without --replace\n%w", notTOML)
 	}
 	return err
 }
@@ -151,16 +173,38 @@ func choose(sections []datafile.Section, numbers []int) (map[string]string, erro
 		numbers = []int{1}
 	}
 	if len(numbers) == 0 || slices.Min(numbers) < 1 || slices.Max(numbers) > len(sections) {
-		return nil, &ChoiceError{describe(sections), "document", "1"}
+		return nil, &ChoiceError{describe(sections), "document", commonDocuments(sections)}
 	}
 	values := map[string]string{}
 	for _, n := range numbers {
 		if err := sections[n-1].Err; err != nil {
 			return nil, err
 		}
+		for _, key := range appconfig.StaleItems(values, sections[n-1].Values) {
+			delete(values, key) // Spring replaces a list as a whole
+		}
 		maps.Copy(values, sections[n-1].Values)
 	}
 	return values, nil
+}
+
+// commonDocuments returns the numbers of the documents that apply without a profile, such as "1,3".
+// If no document has a condition, they may be alternatives, so only the first one is returned.
+func commonDocuments(sections []datafile.Section) string {
+	var numbers []string
+	for i, s := range sections {
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(s.Values)), isCondition) {
+			numbers = append(numbers, fmt.Sprint(i+1))
+		}
+	}
+	if len(numbers) == len(sections) {
+		return "1"
+	}
+	return strings.Join(numbers, ",")
+}
+
+func isCondition(key string) bool {
+	return key == "spring.profiles" || strings.HasPrefix(key, "spring.config.activate.")
 }
 
 // describe lists the documents. It shows no values but the names of profiles, because others may be secret.

@@ -2,6 +2,7 @@ package appconfig
 
 import (
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -31,21 +32,30 @@ func (v *Variable) LeftOut() bool {
 	if v.Allowed {
 		return false
 	}
-	if v.Name == "ENV" { // for shells the name of a file, but other programs often set it to "production"
+
+	name := v.Name
+	if prefix, ok := strings.CutSuffix(name, v.Key); ok { // npm and Windows ignore the case of a name
+		name = prefix + variableName(v.Key)
+	}
+	if name == "ENV" { // for shells the name of a file, but other programs often set it to "production"
 		return strings.ContainsAny(v.Value, "/$`")
 	}
-	return slices.Contains(unsafe, v.Name) ||
-		slices.ContainsFunc(unsafePrefixes, func(p string) bool { return strings.HasPrefix(v.Name, p) })
+	return slices.Contains(unsafe, name) ||
+		slices.ContainsFunc(unsafePrefixes, func(p string) bool { return strings.HasPrefix(name, p) })
 }
 
 // Variables converts values to environment variables, sorted by key. Names are in upper case. Characters that a name
 // can't have become underscores, and a name that would begin with a digit gets an underscore. If two keys have the same
-// name, or a value can't be in an environment, the error is invalid_config.
+// name, or a value can't be in an environment, the error is invalid_config. But of a pair such as
+// http_proxy and HTTP_PROXY, which .env files often have, each keeps its name.
 func Variables(values map[string]string) ([]Variable, error) {
 	keys := make(map[string]string, len(values)) // by variable name
 	var all []Variable
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		name := variableName(key)
+		if _, paired := values[name]; paired && shellName.MatchString(key) {
+			name = key
+		}
 		if other, taken := keys[name]; taken {
 			return nil, op.Errorf(op.InvalidConfig, "%q and %q both become the environment variable %s", other, key, name)
 		}
@@ -57,6 +67,14 @@ func Variables(values map[string]string) ([]Variable, error) {
 	}
 	return all, nil
 }
+
+var (
+	shellName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
+	envName   = regexp.MustCompile(`^[A-Za-z0-9_.-]+$`)
+)
+
+// IsRenamed reports whether the key is a name that a .env file can have, and differs from Name.
+func (v *Variable) IsRenamed() bool { return v.Key != v.Name && envName.MatchString(v.Key) }
 
 func variableName(key string) string {
 	name := strings.Map(func(r rune) rune {
@@ -84,10 +102,18 @@ func Assignments(list []Variable) []byte {
 			b = append(b, " is left out, because it changes what programs run\n"...)
 			continue
 		}
-		b = append(append(b, v.Name...), "='"...)
-		b = append(append(b, strings.ReplaceAll(v.Value, "'", `'\''`)...), "'\n"...)
+		b = append(b, v.Name+"="+quote(v.Value)+"\n"...)
 	}
 	return b
+}
+
+// quote quotes a value for a shell. Docker Compose and Node can't read the shell's escape for an
+// apostrophe, so such a value gets double quotes if nothing in it has a meaning there.
+func quote(value string) string {
+	if strings.Contains(value, "'") && !strings.ContainsAny(value, "\"$`\\") {
+		return `"` + value + `"`
+	}
+	return "'" + strings.ReplaceAll(value, "'", `'\''`) + "'"
 }
 
 // YAML formats values as a mapping of strings. JSON strings are valid in YAML.
