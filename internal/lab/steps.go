@@ -132,7 +132,7 @@ func onlyEventually(s *script) {
 	s.step("The link is repaired, and n3 catches up. That could have taken hours.", "The link is repaired, and the reads finish.")
 	s.link("n3", cluster.Joined)
 	s.settle()
-	s.step("Now all members agree, and that is the whole promise: eventual consistency is kept, and all other models are broken.",
+	s.step("Now all members agree, and that is the whole promise: this level gives eventual consistency, and none of the other models.",
 		"No response was older than 2 s. The price: both clients waited until the link was repaired.")
 	s.readAll("B", "n3")
 }

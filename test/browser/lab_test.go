@@ -54,7 +54,7 @@ func labFile(t *testing.T, name string) string {
 func TestLabFirstVisit(t *testing.T) {
 	p, _ := labOpen(t)
 	labEnd(p, "were stale")
-	for _, text := range []string{"Broken W1 → R2", "Coord-Consistency: linearizable", "costs a round trip"} {
+	for _, text := range []string{"Not given W1 → R2", "Coord-Consistency: linearizable", "costs a round trip"} {
 		p.see("[data-model=linearizable]", text)
 	}
 	p.see("[data-model=linearizable] .value", "shut")
@@ -88,7 +88,7 @@ func TestLabFirstVisit(t *testing.T) {
 
 	p.click(".title button", "Linearizable")
 	labEnd(p, "No read was stale")
-	p.gone(".verdict", "Broken")
+	p.gone(".verdict", "Not given")
 	p.screenshot("lab-linearizable")
 }
 

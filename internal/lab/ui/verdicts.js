@@ -9,7 +9,7 @@ import { Code, Icon } from './parts.js'
 /** @param {Event[]} events @param {string} model */
 function verdict(events, model) {
   const by = violation(events, model)?.by
-  if (by) return html`<span class="verdict bad"><${Icon} d="M2 2l8 8m0-8l-8 8" /><b>Broken</b> <span class="note">${by.join(' → ')}</span></span>`
+  if (by) return html`<span class="verdict bad"><${Icon} d="M2 2l8 8m0-8l-8 8" /><b>Not given</b> <span class="note">${by.join(' → ')}</span></span>`
   return ofType(events, 'answer').length ? html`<span class="verdict dim"><${Icon} d="M1.5 6.5l3 3 6-7" />Kept</span>` : '–'
 }
 
@@ -56,13 +56,16 @@ export function Verdicts(props) {
         <h2>This scenario</h2>
         <table class="extra">${run.scenario.guarantees.map((g) => row(props, g))}</table>`}
       <h2>Eight models</h2>
-      <p class="dim">Did the clients’ answers keep each model? Every read is also made at all eight levels: select a read in the diagram.</p>
+      <p class="dim">
+        Which models were kept in this run, and which does the clients’ chosen level not give?
+        Every read is also made at all eight levels: select a read in the diagram.
+      </p>
       <table>
         <colgroup><col /><col /><col /><col /><col /></colgroup>
         <thead>
           <tr><td colspan="2"></td><th colspan="3" class="group">${read ?? 'A read'} at this level</th></tr>
           <tr>
-            <th>Model</th><th>Verdict</th><th>Answer</th>
+            <th>Model</th><th>Chosen level</th><th>Answer</th>
             <th class="num" title="At most this old: the time since the leader confirmed the member's state">Age</th>
             <th class="num">Took</th>
           </tr>
