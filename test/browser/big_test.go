@@ -35,7 +35,7 @@ func TestBigCluster(t *testing.T) {
 	screens := [][2]string{
 		{"cluster", ".figures"}, {"tree//data/5/n-543210", "[data-path='/data/5/n-543210']"}, {"events", ".empty"}, {"locks", ".details li"},
 		{"elections", ".details li"}, {"sessions", ".details li"}, {"services", ".details li"}, {"queues", ".details li"},
-		{"config", "ins"}, {"access", "td"},
+		{"config/shop", ".values"}, {"access", "td"},
 	}
 	const rounds = 7
 	times, bytes := map[string][]float64{}, map[string]int{}

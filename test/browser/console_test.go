@@ -68,7 +68,7 @@ func TestScreens(t *testing.T) {
 		{"sessions", ".details li", "Holds locknightly-backup"},
 		{"services", ".details li:first-child", "disk full"},
 		{"queues", "[aria-label=Failed]", "Last failure: couldn't resize broken.png"},
-		{"config", "ins", "limit = 50"},
+		{"config", "td", "bob"},
 		{"access", "td", "The cluster has no rules."},
 	} {
 		name, _, _ := strings.Cut(s[0], "/")
@@ -138,15 +138,6 @@ func TestRecipeActions(t *testing.T) {
 	p.fill("dialog textarea", "resize dog.png")
 	p.confirm("Push")
 	p.see("[aria-label=Items]", "dog.png")
-
-	p.visit("config")
-	p.click("button", "Roll back…")
-	p.see("dialog ins", "limit = 10")
-	p.fill("dialog input", "too much")
-	p.confirm("Roll back")
-	p.see("li", "Restores version 1. too much")
-	p.click("button", "Values")
-	p.see(".facts div", "limit10")
 
 	for range 50 {
 		m.session("idle")
@@ -386,6 +377,7 @@ func TestValuesMakeVersions(t *testing.T) {
 	p.fill("dialog input", "motd")
 	p.confirm("Create")
 	p.click("a", "configuration of shop")
+	p.click("a", "History")
 	p.see("li:first-child", "Version 6")
 	p.see("li:nth-child(3)", "for the sale")
 	m.wantData("/config/shop/currency", "USD")
@@ -494,6 +486,7 @@ func TestWithCommand(t *testing.T) {
 	bin := buildCoord(t)
 	t.Run("lines", func(t *testing.T) { testCommandLines(t, bin) })
 	t.Run("access", func(t *testing.T) { testAccess(startDev(t, bin)) })
+	t.Run("reader", func(t *testing.T) { testConfigReader(startDev(t, bin)) })
 	t.Run("names", func(t *testing.T) { testOddNames(behindProxy(startDev(t, bin)), bin) })
 }
 
@@ -591,11 +584,11 @@ func testOddNames(m *member, bin string) {
 	m.do("PUT", "/config/app", `{"values":{"k":`+quote(name)+`},"author":`+quote(name)+`}`)
 	p := open(m.t, m.url+"/")
 	var snippets []string
-	for _, screen := range []string{"tree//" + url.PathEscape(name), "locks", "elections", "sessions", "services", "queues", "config"} {
+	for _, screen := range []string{"tree//" + url.PathEscape(name), "locks", "elections", "sessions", "services", "queues", "config/app/history"} {
 		p.visit(screen)
 		id, _, _ := strings.Cut(screen, "/")
 		p.see("nav [aria-current][href='#"+id+"']", "")
-		p.see(".code, .details li", name)
+		p.see(".code, .details li, .versions ins", name)
 		p.until("!document.querySelector('main img, .code b')")
 		p.screenshot("odd-" + id)
 		p.click("button", "As command")

@@ -175,6 +175,15 @@ func (p *page) press(keys string) {
 	p.do(chromedp.KeyEvent(keys))
 }
 
+// enter presses Enter. Unlike press, it types nothing if the page prevents that.
+func (p *page) enter(modifiers chromedp.Modifier) {
+	p.t.Helper()
+	key := input.DispatchKeyEventParams{Type: "keyDown", Key: "Enter", Text: "\r", Modifiers: int64(modifiers)}
+	if _, err := chromedp.Call(p.ctx, input.DispatchKeyEvent, key); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
 func (p *page) resize(width, height int64) {
 	p.t.Helper()
 	p.do(chromedp.EmulateViewport(width, height))

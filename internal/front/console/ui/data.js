@@ -1,7 +1,16 @@
 // The data of a node as text, JSON, YAML and hex.
 
-/** @type {(node: TreeNode) => Bytes} */
+/** @type {(node: NodeValue) => Bytes} */
 export const bytesOf = node => node.data_base64 ? Uint8Array.from(atob(node.data_base64), c => c.charCodeAt(0)) : new TextEncoder().encode(node.data ?? '')
+
+/** Returns the text of a configuration's value, or null if the bytes aren't UTF-8. */
+export function asText(/** @type {string | Bytes | null} */ body) {
+  try {
+    return body === null || typeof body === 'string' ? body : new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(body)
+  } catch {
+    return null
+  }
+}
 
 /** Returns the tokens of JSON, or null for other text. Parsed values would have rounded numbers and reordered keys. */
 export function tokensOf(text = '') {
@@ -65,7 +74,7 @@ export function asHex(/** @type {Bytes} */ bytes, annotate = false) {
 /**
  * Returns the data for a text area, and the way back. A text area turns every line ending into LF, so text with mixed endings
  * is edited as hex. JSON on one line is edited with indentation. encode returns null for invalid input.
- * @param {TreeNode} node
+ * @param {NodeValue} node
  * @returns {{text: string, hex?: boolean, indented?: boolean, encode: (text: string) => string | Bytes | null}}
  */
 export function editable(node) {

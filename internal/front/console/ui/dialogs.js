@@ -51,6 +51,7 @@ export const Head = ({ children }) => html`<div class="head"><h1>${children}</h1
 /**
  * @typedef {object} Question
  * @property {string} title
+ * @property {'review'} [kind] a review has room for differences
  * @property {Content} text the consequences
  * @property {string} button
  * @property {string | ((answer: any) => string)} done
@@ -88,7 +89,7 @@ function Confirmation(q) {
   }
 
   return html`
-    <${Dialog} title=${q.title}>
+    <${Dialog} title=${q.title} kind=${q.kind}>
       <form onSubmit=${submit} onInput=${onInput} autocomplete="off">
         <div class="dim">${q.text}</div>
         ${q.fields?.map(name => html`<label>${name}

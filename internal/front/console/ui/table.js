@@ -65,7 +65,7 @@ function useSteady(rows, id, hold) {
  * @property {Column<T>[]} columns
  * @property {(row: T) => string} id
  * @property {{title: string, command: string}} empty
- * @property {(props: {name: string}) => Content} Details
+ * @property {(props: {name: string}) => Content} [Details] without it, the list has the whole width
  * @property {(props: {page: Page<T>}) => Content} [Findings]
  */
 
@@ -84,7 +84,7 @@ export function ListScreen(list) {
 
   const preselected = useRef('') // stays while it is listed, so that the details don't jump
   if (!rows.some(row => list.id(row) === preselected.current)) preselected.current = rows.length ? list.id(rows[0]) : ''
-  const selected = name || preselected.current
+  const selected = list.Details && (name || preselected.current)
   useLayoutEffect(() => void (name && document.querySelector('.details')?.scrollIntoView()), [name, !data])
 
   return html`

@@ -3,7 +3,6 @@ package view
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -98,13 +97,29 @@ func configs(ctx context.Context, x handler.Request, q *Query) (any, error) {
 	})
 }
 
-// config lists the current values of an application.
+// config shows the current values of an application, and whether the caller may change them. The
+// API's response changes with every write to the cluster, so the socket would keep sending it.
 func config(ctx context.Context, x handler.Request, q *Query) (any, error) {
 	c, err := appconfig.New(x).Get(ctx, q.Name, op.ReadOptions{})
 	if err != nil {
 		return nil, err
 	}
-	return describe(cut(slices.Sorted(maps.Keys(c.Values)), 0, q), func(key string) (any, error) {
-		return map[string]string{"key": key, "value": preview([]byte(c.Values[key]))}, nil
-	})
+
+	out := struct {
+		spec.ConfigVersion
+		Values    map[string]string `json:"values"`
+		ETag      string            `json:"etag,omitempty"` // for If-Match, if the application exists
+		MayWrite  bool              `json:"may_write"`
+		MayDelete bool              `json:"may_delete"`
+	}{ConfigVersion: handler.NewConfigVersion(q.Name, c.Version), Values: c.Values}
+	if c.Node.Czxid != 0 {
+		out.ETag = spec.JSON.ETag(c.Tag())
+	}
+
+	// Each commit writes the application's node, and creates a version below it.
+	const commit = op.Write | op.Make
+	allowed, denied := handler.RightsAt(x.State(), op.Join(appconfig.Dir, q.Name), x.Auth())
+	out.MayWrite = allowed&commit == commit && denied&commit == 0
+	out.MayDelete = out.MayWrite && allowed&op.Remove != 0
+	return out, nil
 }

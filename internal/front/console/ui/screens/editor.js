@@ -2,13 +2,13 @@
 import { html, useLayoutEffect, useMemo, useRef, useState } from '../shared/preact.js'
 import { coord } from '../cli.js'
 import { golang } from '../commands.js'
-import { editable, tokensOf } from '../data.js'
+import { asText, editable, tokensOf } from '../data.js'
 import { announce } from '../dialogs.js'
 import { nodeURL } from '../live.js'
 import { Action, Failure, Finding, Flag } from '../parts.js'
 import { authorization, send } from '../socket.js'
 import { compare } from '../words.js'
-import { commit, committing, isValue } from './values.js'
+import { commitValue, isValue } from './values.js'
 
 // A browser needs seconds to lay out a mebibyte of text.
 export const maxLines = 1000
@@ -46,7 +46,7 @@ export const Code = ({ label, text, other = text }) => useMemo(() => {
     return { shown, marked, changed: shown.split('\n').filter((_, i) => marked[i]).join('\n') }
   }
   const { shown, marked, changed } = part(lines, others)
-  const words = compare(changed, changed && part(others, lines).changed)
+  const [words] = compare(changed, changed && part(others, lines).changed)
   const nextMarked = () => html`<mark>${words.shift()?.map((word, i) => (i % 2 ? html`<strong>${word}</strong>` : word))}</mark>`
   return html`
     <div class="code m" tabindex="0" role="group" aria-label=${label} style=${{ counterReset: `line ${start}` }}>
@@ -55,20 +55,23 @@ export const Code = ({ label, text, other = text }) => useMemo(() => {
     ${shown.length < text.length && html`<p class="note pager">Only a part of the data is shown.</p>`}`
 }, [text, other])
 
-/** Returns the text of a configuration's value, or null if the bytes aren't UTF-8. */
-function asText(/** @type {string | Bytes | null} */ body) {
-  try {
-    return body === null || typeof body === 'string' ? body : new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(body)
-  } catch {
-    return null
+/**
+ * Says how the text of an editor will be saved, or what is wrong with it.
+ * @param {{form: ReturnType<typeof editable>, text: string, invalid: boolean, versioned: boolean}} props
+ */
+export function FormNotes({ form, text, invalid, versioned }) {
+  const wasJSON = useMemo(() => /^\s*[{[]/.test(form.text) && !!tokensOf(form.text), [form])
+  if (invalid) {
+    return html`<${Flag} kind="bad">Each byte needs two hex digits${versioned && ', and a value must be UTF-8'}<//>`
   }
+  if (wasJSON && !tokensOf(text)) return html`<${Flag} kind="warn">No longer valid JSON<//>`
+  return form.indented && html`<span class="note right">Indented for editing. It is saved on one line, as it was.</span>`
 }
 
 /** @param {{path: string, node: TreeNode, app: string, onClose: () => void}} props */
 export function Editor({ path, node, app, onClose }) {
   const [base] = useState(drafts.get(path)?.base ?? node)
   const form = useMemo(() => editable(base), [])
-  const wasJSON = useMemo(() => /^\s*[{[]/.test(form.text) && !!tokensOf(form.text), [])
   const [text, setText] = useState(drafts.get(path)?.text ?? form.text)
   // A save replaces only a version that the user has seen: base, or theirs after a conflict.
   const [{ theirs, problem, busy }, setState] = useState(/** @type {{theirs?: TreeNode, problem?: Problem, busy?: boolean}} */ ({}))
@@ -89,7 +92,7 @@ export function Editor({ path, node, app, onClose }) {
   async function save() {
     setState({ theirs, busy: true })
     const seen = theirs ?? base
-    const saved = await (versioned ? commit(committing(path, String(body), comment), path, seen.stat.etag) : send({ ...saving(seen), body: body ?? '' }))
+    const saved = await (versioned ? commitValue(path, seen.data ?? '', String(body), comment) : send({ ...saving(seen), body: body ?? '' }))
     if (saved.problem) {
       const current = saved.status === 412 ? await send({ url: nodeURL(path) }) : saved
       return setState({ theirs: current.data ?? theirs, problem: current.problem })
@@ -118,8 +121,6 @@ export function Editor({ path, node, app, onClose }) {
         ${versioned ? (theirs ? 'Replace their value' : 'Save as a new version') : theirs ? `Replace version ${theirs.stat.version}` : `Save if still version ${base.stat.version}`}
       <//>
       <button class="btn quiet" onClick=${close}>Discard</button>
-      ${body === null && html`<${Flag} kind="bad">Each byte needs two hex digits${versioned && ', and a value must be UTF-8'}<//>`}
-      ${wasJSON && !tokensOf(text) ? html`<${Flag} kind="warn">No longer valid JSON<//>`
-        : form.indented && html`<span class="note right">Indented for editing. It is saved on one line, as it was.</span>`}
+      <${FormNotes} ...${{ form, text, versioned }} invalid=${body === null} />
     </div>`
 }

@@ -3,6 +3,7 @@ import { html, useState } from '../shared/preact.js'
 import { coord } from '../cli.js'
 import { useCommands } from '../commands.js'
 import { announce, ask } from '../dialogs.js'
+import { Differences } from '../difference.js'
 import { date, plural, size } from '../format.js'
 import { escapePath, eventual, useLive, view } from '../live.js'
 import { Action, Failure, Missing, Section } from '../parts.js'
@@ -11,7 +12,6 @@ import { send } from '../socket.js'
 import { Changes } from './files.js'
 
 const period = 60_000 // a read can scan much of the journal
-const maxLines = 200
 const maxDeletions = 20
 const historyURL = (path = '') => '/v1/history' + escapePath(path)
 const verbs = { created: 'Created', changed: 'Changed', deleted: 'Deleted', acl_changed: 'ACL changed', history_cleared: 'History erased' }
@@ -54,26 +54,16 @@ function Undo(target) {
     ${problem && html`<div role="alert" class="whole"><${Failure} problem=${problem} /></div>`}`
 }
 
-/** @type {(value?: NodeValue) => string[]} */
-const linesOf = value => (value?.data_base64 ? [`(${size(atob(value.data_base64).length)}, not text)`] : value?.data ? value.data.split('\n') : [])
+/** @type {(value?: NodeValue) => string | null} */
+const textOf = value => (value?.data_base64 ? `(${size(atob(value.data_base64).length)}, not text)` : value?.data || null)
 
-/**
- * Shows the lines from the first that differs to the last.
- * @param {{from?: NodeValue, to?: NodeValue}} props
- */
+/** @param {{from?: NodeValue, to?: NodeValue}} props */
 function Difference({ from, to }) {
-  const [before, after] = [linesOf(from), linesOf(to)]
-  const text = !from?.data_base64 && !to?.data_base64
-  let [same, end] = [0, 0]
-  while (text && same < Math.min(before.length, after.length) && before[same] === after[same]) same++
-  while (text && same + end < Math.min(before.length, after.length) && before.at(-1 - end) === after.at(-1 - end)) end++
-  const [removed, added] = [before, after].map(lines => lines.slice(same, lines.length - end))
-  const cut = (line = '') => (line.length > 2000 ? line.slice(0, 2000) + '…' : line)
-  return removed.length + added.length > 0 && html`<div class="diff m" tabindex="0" role="group" aria-label="Differences">
-    ${same > 0 && html`<p class="dim">From line ${same + 1}:</p>`}
-    ${removed.slice(0, maxLines).map(line => html`<del>− ${cut(line)}</del>`)}${added.slice(0, maxLines).map(line => html`<ins>+ ${cut(line)}</ins>`)}
-    ${Math.max(removed.length, added.length) > maxLines && html`<p>… and more lines</p>`}
-  </div>`
+  const change = { key: '', from: textOf(from), to: textOf(to) }
+  if (from?.data_base64 || to?.data_base64) { // equal sizes must not show as equal data
+    return html`<${Differences} of=${[{ ...change, to: null }, { ...change, from: null }]} />`
+  }
+  return change.from !== change.to && html`<${Differences} of=${[change]} />`
 }
 
 /** @param {{time: string, caller?: string}} props */

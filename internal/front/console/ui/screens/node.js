@@ -15,7 +15,7 @@ import { Code, drafts, Editor, maxLines, saving } from './editor.js'
 import { Files, saveFile, upload } from './files.js'
 import { History } from './history.js'
 import { prune } from './prune.js'
-import { commit, committing, isKey, isValue, useApplication } from './values.js'
+import { commitValue, committingValue, isKey, isValue, useApplication } from './values.js'
 
 export const join = (dir = '', name = '') => (dir === '/' ? '' : dir) + '/' + name
 
@@ -41,8 +41,8 @@ function create(app = '', path = '', child = false) {
     title: child ? `Create a node below ${path}` : `Create ${path}`,
     text: keyed ? `A new key makes a version of the configuration of ${app}.` : child ? 'A name with slashes also creates the nodes in between.' : 'Missing parents are created too.',
     fields: child ? ['Name', 'Data'] : ['Data'], button: 'Create', done: 'Node created', onDone: (_, v) => go('tree', target(v)),
-    command: v => (isKey(app, target(v)) ? committing : creating)(target(v), v.Data),
-    run: (command, _, v) => (isKey(app, target(v)) ? commit(command, target(v)) : send(command)),
+    command: v => (isKey(app, target(v)) ? committingValue : creating)(target(v), v.Data),
+    run: (command, _, v) => (isKey(app, target(v)) ? commitValue(target(v), null, v.Data) : send(command)),
   })
 }
 
@@ -53,7 +53,8 @@ async function remove(app, node) {
   if (isValue(app, node)) {
     return ask({
       ...question, text: `This makes a version of the configuration of ${app}. A rollback restores the value.`, fields: ['Comment'],
-      done: made => `Deleted in version ${made.version} of ${app}`, command: v => committing(path, null, v.Comment), run: command => commit(command, path, stat.etag),
+      done: made => `Deleted in version ${made.version} of ${app}`, command: v => committingValue(path, null, v.Comment),
+      run: (_command, _progress, v) => commitValue(path, node.data ?? '', null, v.Comment),
     })
   }
   /** @type {{nodes: number, bytes: number} | undefined} */
@@ -134,8 +135,8 @@ export function NodePane({ path = '' }) {
   useCommands(
     { title: 'Show this node', url: nodeURL(path), coord: coord.get(path), go: golang`node, err := client.Get(ctx, ${path})` },
     { title: 'List its children', url: nodeURL(path) + '?children', coord: coord.children(path), go: golang`children := client.Children(ctx, ${path})` },
-    ...(versioned ? [committing(path, 'VALUE'), committing(path, null)]
-      : [node && saving(node), (isKey(app, join(path, 'NAME')) ? committing : creating)(join(path, 'NAME'), 'DATA'), path !== '/' && node && deleting(node)]),
+    ...(versioned ? [committingValue(path, 'VALUE'), committingValue(path, null)]
+      : [node && saving(node), (isKey(app, join(path, 'NAME')) ? committingValue : creating)(join(path, 'NAME'), 'DATA'), path !== '/' && node && deleting(node)]),
   )
   function closeEditor() {
     setEditing(false)

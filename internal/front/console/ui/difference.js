@@ -1,0 +1,98 @@
+// Shows how values change: by lines, and within the changed lines by words.
+import { html, useMemo, useState } from './shared/preact.js'
+import { count, plural } from './format.js'
+import { common, compare } from './words.js'
+
+const firstRows = 300
+const contextLines = 2
+
+// How much is shown of each end of a long text.
+const contextCharacters = 80
+const changedCharacters = 1000
+
+/** Shortens a text in the middle, if it is much longer than both its ends. */
+function shorten(text = '', end = 0) {
+  if (text.length <= 3 * end) return text
+  const gap = ` … ${count(text.length - 2 * end)} characters … `
+  return html`${text.slice(0, end)}<i>${gap}</i>${text.slice(-end)}`
+}
+
+/** Shows a line from compare. A changed line ending would be invisible without its sign. */
+const marked = (/** @type {string[]} */ parts) => parts.map((part, i) => (i % 2
+  ? html`<mark>${shorten(part.replaceAll('\r', '␍'), changedCharacters)}</mark>`
+  : shorten(part, parts.length > 1 ? contextCharacters : changedCharacters)))
+
+const signs = { del: '−', ins: '+', div: ' ' }
+
+/** @type {(tag: keyof typeof signs, number: number | false, parts: string[]) => Content} */
+const row = (tag, number, parts) => html`
+  <${tag} class="numbered" data-line=${number || ''} data-sign=${signs[tag]}>${marked(parts)}<//>`
+
+/**
+ * Returns the lines from start on, up to the next one that both values have.
+ * @type {(lines: string[], same: boolean[], start: number) => string[]}
+ */
+function different(lines, same, start) {
+  const end = same.indexOf(true, start)
+  return lines.slice(start, end < 0 ? lines.length : end)
+}
+
+/** @param {Difference} change */
+function* rowsOf({ key, from, to }) {
+  const verb = from === null ? 'added' : to === null ? 'deleted' : ''
+  if (key) yield html`<p class="key"><bdi>${key}</bdi> <span class="note">${verb}</span></p>`
+
+  const [a, b] = [from?.split('\n') ?? [], to?.split('\n') ?? []]
+  const [sameA, sameB] = common(a, b)
+  const number = (index = 0) => Math.max(a.length, b.length) > 1 && index + 1
+
+  for (let [i, j] = [0, 0]; i < a.length || j < b.length; ) {
+    let equal = 0
+    while (sameA[i + equal] && sameB[j + equal]) equal++
+    const leading = i + j > 0 ? contextLines : 0
+    const trailing = i + equal < a.length || j + equal < b.length ? contextLines : 0
+    const skipped = equal - leading - trailing
+    for (let n = 0; n < equal; n++) {
+      if (skipped < 2 || n < leading || n >= equal - trailing) yield row('div', j + n + 1, [b[j + n]])
+      else if (n === leading) yield html`<p class="numbered"><i>${plural(skipped, 'equal line')}</i></p>`
+    }
+    i += equal
+    j += equal
+
+    const [removed, added] = [different(a, sameA, i), different(b, sameB, j)]
+    const [before, after] = removed.length && added.length
+      ? compare(removed.join('\n'), added.join('\n'))
+      : [removed, added].map(lines => lines.map(line => [line]))
+    for (const parts of before) yield row('del', number(i++), parts)
+    for (const parts of after) yield row('ins', number(j++), parts)
+  }
+}
+
+/** Values after the last row aren't compared, which bounds the cost of a large change. */
+function someRows(/** @type {Difference[]} */ changes, limit = 0) {
+  const rows = []
+  for (const change of changes) {
+    for (const next of rowsOf(change)) {
+      if (rows.length === limit) return { rows, more: true }
+      rows.push(next)
+    }
+  }
+  return { rows, more: false }
+}
+
+/**
+ * A change without a key has no heading.
+ * @param {{of: Difference[]}} props
+ */
+export function Differences({ of: changes }) {
+  const [limit, setLimit] = useState(firstRows)
+  const inputs = [limit, ...changes.flatMap(c => [c.key, c.from, c.to])]
+  const { rows, more } = useMemo(() => someRows(changes, limit), inputs)
+
+  return html`<div class="diff m" tabindex="0" role="group" aria-label="Differences">
+    ${rows.length ? rows : html`<p>No value differs.</p>`}
+    ${more && html`<p>
+      <button type="button" class="link" onClick=${() => setLimit(2 * limit)}>Show more changes</button>
+    </p>`}
+  </div>`
+}

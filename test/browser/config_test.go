@@ -1,0 +1,293 @@
+package browser
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+)
+
+const longURL = "jdbc:postgresql://orders-primary.eu-central-1.internal.example.com:5432/orders?sslmode=verify-full&pool="
+
+// commit changes values of the application shop.
+func (m *member) commit(values map[string]string) {
+	m.t.Helper()
+	body, _ := json.Marshal(map[string]any{"values": values, "author": "bob"})
+	m.do("PUT", "/config/shop?merge", string(body))
+}
+
+func (m *member) wantConfig(version int, comment string, values map[string]string) {
+	m.t.Helper()
+	var got struct {
+		Version int
+		Comment string
+		Values  map[string]string
+	}
+	json.Unmarshal([]byte(m.do("GET", "/config/shop", "")), &got)
+	if got.Version != version || got.Comment != comment || len(got.Values) != len(values) {
+		m.t.Fatalf("shop has version %d (%q) with %d keys, want %d (%q) with %d",
+			got.Version, got.Comment, len(got.Values), version, comment, len(values))
+	}
+	for key, want := range values {
+		if value, ok := got.Values[key]; !ok || value != want {
+			m.t.Errorf("%s is %.100q, want %.100q", key, value, want)
+		}
+	}
+}
+
+// row returns the selector of a key's row.
+func row(key string) string { return "[data-key=" + quote(key) + "]" }
+
+func (p *page) edit(key, text string) {
+	p.t.Helper()
+	p.click(row(key)+" button", "Edit")
+	p.fill(row(key)+" textarea", text)
+}
+
+func (p *page) add(key, text string) {
+	p.t.Helper()
+	p.fill("[name=key]", key)
+	p.enter(kb.ModifierNone)
+	p.fill(row(key)+" textarea:focus", text)
+}
+
+// marks waits until exactly these parts are marked in an element.
+func (p *page) marks(selector string, parts ...string) {
+	p.t.Helper()
+	p.until(fmt.Sprintf("[...document.querySelectorAll(%s)].map(e => e.textContent).join() === %s",
+		quote(selector+" mark"), quote(strings.Join(parts, ","))))
+}
+
+// routes returns a value with n lines.
+func routes(n int) string {
+	lines := make([]string, n)
+	for i := range lines {
+		lines[i] = fmt.Sprintf("route /api/r%d to backend-%d", i+1, i%7)
+	}
+	return strings.Join(lines, "\n")
+}
+
+func TestConfigEdit(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	values := map[string]string{
+		"db.url": longURL + "10", "routes": routes(200), "banner": "<b>Sale</b>", "100%": "", "hosts[0]": "a",
+		"crlf": "a\r\nb", "mixed": "a\r\nb\n\x00 ", "list": `[ "a" ,"b"] `,
+	}
+	for i := len(values); i < 300; i++ {
+		values[fmt.Sprintf("service.worker-%03d.timeout", i)] = fmt.Sprint(i, "s")
+	}
+	m.commit(values)
+	m.set("/config/shop/logo", "\xff\x00")
+
+	p := m.open("config")
+	p.click("a.row", "shop")
+	p.see(row("banner"), "<b>Sale</b>")
+	p.screenshot("config-values")
+	p.click("button", "Show all 200 lines")
+	p.see(row("routes"), "r200")
+
+	// An editor that is only opened changes nothing.
+	for _, key := range []string{"mixed", "list", "crlf"} {
+		p.click(row(key)+" button", "Edit")
+		p.see(row(key)+" textarea:focus", "")
+		p.gone(".save", "")
+	}
+	p.press(kb.Enter + "c " + kb.Escape)
+	p.see(row("crlf")+" button:focus", "Edit")
+	p.edit("hosts[0]", "b")
+	p.enter(kb.ModifierNone)
+	p.see(row("hosts[0]")+" button:focus", "Edit")
+	p.edit("db.url", longURL+"50")
+	p.add("__proto__", "<img src=x>")
+	p.add("constructor", "-")
+	p.click(row("100%")+" button", "Delete")
+	p.click(row("banner")+" button", "Delete")
+	p.click(row("banner")+" button:focus", "Undo")
+	p.click(row("routes")+" button", "Edit")
+	p.see(row("routes")+" textarea:focus", "")
+	p.press("0")
+	p.screenshot("config-edit")
+
+	// The draft outlasts other screens and a filter.
+	p.click("h1 a", "Configuration")
+	p.click("a.row", "shopunsaved")
+	p.see("textarea:focus", "")
+	p.fill("[type=search]", "299S")
+	p.see(".note", "8 of 302 keys")
+	p.enter(kb.ModifierCtrl)
+	p.see("dialog", "Save 7 changes to shop?")
+	p.see("dialog ins", "<img src=x>")
+	p.press(kb.Tab)
+	p.fill("[name=comment]:focus", "for the sale")
+	p.inspect("config-review")
+	p.confirm("Save")
+	p.gone(".save", "")
+
+	delete(values, "100%")
+	values["crlf"], values["hosts[0]"] = "a\r\nb\r\nc ", "b"
+	values["__proto__"], values["constructor"] = "<img src=x>", "-"
+	values["db.url"] = longURL + "50"
+	values["routes"] += "0"
+	m.wantConfig(2, "for the sale", values)
+	m.wantData("/config/shop/logo", "\xff\x00")
+
+	p.add("spare", "1")
+	p.click("button", "Discard…")
+	p.click("button", "Discard all?")
+	p.gone(row("spare"), "")
+}
+
+// holdSave confirms the review, and keeps its commit from the socket until the page calls release().
+func (p *page) holdSave() {
+	p.t.Helper()
+	eval[bool](p, `(send => {
+		window.release = null
+		WebSocket.prototype.send = function (message) {
+			if (!message.includes('"method":"PUT"')) return send.call(this, message)
+			WebSocket.prototype.send = send
+			window.socket = this
+			window.release = () => !this.send(message)
+		}
+		return true
+	})(WebSocket.prototype.send)`)
+	p.click("button", "Review and save…")
+	p.click("dialog button", "Save")
+	p.until("release")
+}
+
+func TestConfigConflict(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	m.commit(map[string]string{"limit": "10", "motd": "hello", "currency": "EUR"})
+	p := m.open("config/shop")
+
+	// Changes arrive while the user types.
+	p.edit("motd", "welcome")
+	p.edit("limit", "2")
+	m.commit(map[string]string{"limit": "15", "motd": "hi", "banner": "Sale"})
+	p.marks(row("limit")+" .theirs", "10", "15")
+	p.press("0")
+	p.click("button", "Resolve 2 values")
+	p.see(row("limit")+":focus-within", "")
+	p.inspect("config-conflict")
+	p.resize(400, 900)
+	p.theme("dark")
+	p.inspect("config-conflict-400")
+	p.click(row("limit")+" button", "Keep mine")
+	p.click(row("motd")+" button", "Take theirs")
+
+	// A write without a version comes between the page's last check and its commit.
+	p.holdSave()
+	m.set("/config/shop/limit", "17")
+	p.until("release()")
+	p.see("dialog .finding", "Not saved: limit has changed meanwhile")
+	m.wantData("/config/shop/limit", "17")
+	p.fill("[name=comment]", "mine")
+	p.confirm("Cancel")
+	p.marks(".theirs", "15", "17")
+	p.click("button", "Keep mine")
+
+	// Another key is no conflict.
+	p.holdSave()
+	m.commit(map[string]string{"currency": "USD"})
+	p.until("release()")
+	p.gone("dialog, .save", "")
+	m.wantConfig(4, "mine", map[string]string{"limit": "20", "motd": "hi", "currency": "USD", "banner": "Sale"})
+}
+
+// TestConfigOutage: the connection ends before a first commit arrives, and then before its answer.
+func TestConfigOutage(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	p := m.open("config/shop")
+	p.add("limit", "10")
+	p.holdSave()
+	p.until("!socket.close()")
+	p.see("dialog .finding", "outcome_unknown")
+	p.fill("[name=comment]", "first")
+	p.confirm("Cancel")
+
+	p.holdSave()
+	p.until(`socket.onmessage = m => new TextDecoder().decode(m.data).includes('"first"') && socket.close(), release()`)
+	p.see("dialog .finding", "outcome_unknown")
+	p.gone(".save", "")
+	p.confirm("Save") // makes no second version
+	m.wantConfig(1, "first", map[string]string{"limit": "10"})
+}
+
+func TestConfigHistory(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	first := map[string]string{"db.url": longURL + "10", "routes": routes(5000), "motd": "open"}
+	m.commit(first)
+	changed := strings.NewReplacer("r7 ", "cart ", "r4990 ", "search ").Replace(first["routes"])
+	m.commit(map[string]string{"db.url": longURL + "50", "routes": changed, "motd": "open \r"})
+
+	p := m.open("config/shop/history")
+	p.marks(".versions", "10", "50", " ␍", "r7", "cart", "r4990", "search")
+	p.see("ins[data-line='4990']", "search")
+	p.see(".diff", "4,978 equal lines")
+	p.inspect("config-history")
+
+	// A rollback doesn't undo a change that came after its dialog.
+	p.click("button", "Roll back…")
+	p.marks("dialog ins", "10", "r7", "r4990")
+	m.commit(map[string]string{"routes": strings.ToUpper(changed)})
+	p.click("dialog button", "Roll back")
+	p.see("dialog .finding", "Not rolled back")
+	p.confirm("Cancel")
+
+	p.see(".tabs", "Version 3")
+	p.see(".versions button", "Show more changes")
+	p.gone(".versions [data-line='400']", "")
+	p.click(".versions button", "Show more changes")
+	p.see(".versions [data-line='400']", "")
+
+	p.click("li:nth-child(3) button", "Roll back…")
+	p.fill("dialog input", "too much")
+	p.confirm("Roll back")
+	p.see("li", "Restores version 1. too much")
+	m.wantConfig(4, "too much", first)
+
+	// For all pairs of short lists, the common items are the same in both, and as many as possible.
+	wrong := eval[[]string](p, `import('./words.js').then(({common}) => {
+		const most = (a, b) => !a || !b ? 0 : a[0] === b[0] ? 1 + most(a.slice(1), b.slice(1))
+			: Math.max(most(a.slice(1), b), most(a, b.slice(1)))
+		const all = Array.from({length: 120}, (_, n) => n.toString(3).slice(1))
+		return all.flatMap(a => all.flatMap(b => {
+			const [x, y] = common([...a], [...b]).map((same, side) => [...[a, b][side]].filter((_, i) => same[i]).join(''))
+			return x === y && x.length === most(a, b) ? [] : a + ' and ' + b
+		}))
+	})`)
+	if len(wrong) > 0 {
+		t.Errorf("common finds no longest subsequence of %s", wrong[0])
+	}
+}
+
+func testConfigReader(m *member) {
+	m.commit(map[string]string{"limit": "10"})
+	m.commit(map[string]string{"limit": "50"})
+	m.do("PUT", "/accounts/ops", "")
+	m.token = field(m.do("PUT", "/accounts/ops/tokens/a", ""), "token")
+	m.do("PUT", "/rules/", `{"acl":[{"scheme":"user","id":"ops","perms":"cdrwa"},{"scheme":"world","id":"anyone","perms":"r"}]}`)
+
+	p := m.open("config/shop")
+	p.see(row("limit"), "50")
+	p.see("a", "You may only read")
+	p.gone(".values button, main form", "")
+	p.click("a", "History")
+	p.marks(".versions", "10", "50")
+	p.gone("button", "Roll back")
+
+	m.do("PUT", "/rules/config/shop", `{"acl":[{"scheme":"world","id":"anyone","perms":"crw"}]}`)
+	p.click("a", "Values")
+	p.see("button", "Edit")
+	p.gone("button", "Delete")
+	p.edit("limit", "60")
+	p.click("button", "Review and save…")
+	p.confirm("Save")
+	m.wantData("/config/shop/limit", "60")
+}
