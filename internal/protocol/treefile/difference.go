@@ -2,6 +2,7 @@ package treefile
 
 import (
 	"fmt"
+	"iter"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -46,7 +47,6 @@ func dataDifference(from, to []byte) []string {
 // TextDifference shows the lines in which two texts differ, and of a long line the parts that do.
 // Unless complete is set, the result has a bounded size, and cut says whether it lacks something.
 func TextDifference(from, to string, complete bool) (lines []string, cut bool) {
-	hunks := lineHunks(splitLines(from), splitLines(to))
 	show := func(mark string, texts []string) {
 		for i, text := range texts {
 			switch {
@@ -61,9 +61,9 @@ func TextDifference(from, to string, complete bool) (lines []string, cut bool) {
 		}
 	}
 
-	for i, h := range hunks {
+	for h := range hunks(splitLines(from), splitLines(to)) {
 		if !complete && len(lines) > 2*previewLines {
-			return append(lines, fmt.Sprintf("… (%d of %d changes)", i, len(hunks))), true
+			return append(lines, "… and more changes"), true
 		}
 		lines = append(lines, h.heading())
 		show("- ", h.old)
@@ -95,24 +95,27 @@ func (h hunk) heading() string {
 	return fmt.Sprintf("from line %d, byte %d:", h.line+1, h.offset+1)
 }
 
-// lineHunks compares lines. The library limits its search, so the time grows only with the size of
-// the texts, and a hunk may include equal lines if there are very many changes.
-func lineHunks(from, to []string) (hunks []hunk) {
-	for _, d := range lcs.DiffLines(from, to) {
-		h := hunk{line: d.Start, old: from[d.Start:d.End], new: to[d.ReplStart:d.ReplEnd]}
-		for len(h.old) > 0 && len(h.new) > 0 && len(hunks) < maxParts && h.hidesChange() {
-			hunks = append(hunks, partHunks(h.line, []byte(h.old[0]), []byte(h.new[0]))...)
-			h = hunk{line: h.line + 1, old: h.old[1:], new: h.new[1:]}
-		}
-		if len(h.old)+len(h.new) > 0 {
-			hunks = append(hunks, h)
+// hunks compares lines. The library limits its search, so the time grows only with the size of the
+// texts, and a hunk may include equal lines if there are very many changes.
+func hunks(from, to []string) iter.Seq[hunk] {
+	return func(yield func(hunk) bool) {
+		for _, d := range lcs.DiffLines(from, to) {
+			h := hunk{line: d.Start, old: from[d.Start:d.End], new: to[d.ReplStart:d.ReplEnd]}
+			for h.hidesChange() {
+				for _, part := range partHunks(h.line, h.old[0], h.new[0]) {
+					if !yield(part) {
+						return
+					}
+				}
+				h = hunk{line: h.line + 1, old: h.old[1:], new: h.new[1:]}
+			}
+
+			if len(h.old)+len(h.new) > 0 && !yield(h) {
+				return
+			}
 		}
 	}
-	return hunks
 }
-
-// maxParts is the number of hunks from which lines are no longer divided, because that takes time.
-const maxParts = 100
 
 // hidesChange reports whether the previews of a pair of lines could end before their difference.
 func (h hunk) hidesChange() bool {
@@ -125,8 +128,8 @@ func (h hunk) hidesChange() bool {
 }
 
 // partHunks compares two versions of a line. Changes whose contexts would touch are one hunk.
-func partHunks(line int, from, to []byte) (hunks []hunk) {
-	diffs := lcs.DiffBytes(from, to)
+func partHunks(line int, from, to string) (parts []hunk) {
+	diffs := wordDiffs(from, to)
 	for len(diffs) > 0 {
 		n := 1
 		for n < len(diffs) && diffs[n].Start-diffs[n-1].End <= 2*contextBytes {
@@ -136,14 +139,47 @@ func partHunks(line int, from, to []byte) (hunks []hunk) {
 		first, last := diffs[0], diffs[n-1]
 		old, offset := withContext(from, first.Start, last.End)
 		new, _ := withContext(to, first.ReplStart, last.ReplEnd)
-		hunks = append(hunks, hunk{line, offset, []string{old}, []string{new}})
+		parts = append(parts, hunk{line, offset, []string{old}, []string{new}})
 		diffs = diffs[n:]
 	}
-	return hunks
+	return parts
+}
+
+// wordDiffs returns the ranges of bytes in which two lines differ. It compares words, because a search
+// among the bytes of unrelated values, such as two tokens, would dominate the time of an undo.
+func wordDiffs(from, to string) []lcs.Diff {
+	old, oldAt := splitWords(from)
+	new, newAt := splitWords(to)
+	diffs := lcs.DiffLines(old, new)
+	for i, d := range diffs {
+		d = lcs.Diff{Start: oldAt[d.Start], End: oldAt[d.End], ReplStart: newAt[d.ReplStart], ReplEnd: newAt[d.ReplEnd]}
+		for d.Start < d.End && d.ReplStart < d.ReplEnd && from[d.Start] == to[d.ReplStart] {
+			d.Start, d.ReplStart = d.Start+1, d.ReplStart+1
+		}
+		for d.Start < d.End && d.ReplStart < d.ReplEnd && from[d.End-1] == to[d.ReplEnd-1] {
+			d.End, d.ReplEnd = d.End-1, d.ReplEnd-1
+		}
+		diffs[i] = d
+	}
+	return diffs
+}
+
+// splitWords splits a line after each separator. offsets has the start of each word, and the end.
+func splitWords(line string) (words []string, offsets []int) {
+	offsets = []int{0}
+	for start := 0; start < len(line); {
+		end := len(line)
+		if i := strings.IndexAny(line[start:], " ,;&?"); i >= 0 {
+			end = start + i + 1
+		}
+		words, offsets = append(words, line[start:end]), append(offsets, end)
+		start = end
+	}
+	return words, offsets
 }
 
 // withContext returns a part of a line with whole characters around it, and where the result begins.
-func withContext(line []byte, start, end int) (string, int) {
+func withContext(line string, start, end int) (string, int) {
 	start, end = max(0, start-contextBytes), min(len(line), end+contextBytes)
 	for start > 0 && !utf8.RuneStart(line[start]) {
 		start--
@@ -151,5 +187,5 @@ func withContext(line []byte, start, end int) (string, int) {
 	for end < len(line) && !utf8.RuneStart(line[end]) {
 		end++
 	}
-	return string(line[start:end]), start
+	return line[start:end], start
 }

@@ -44,10 +44,16 @@ func (f *File) Values() (map[string]string, error) {
 // warnOfNestedKeys names the keys of Consul or etcd that are too deep to be values of a
 // configuration. Other files get no warning, because programs like Kafka keep their nodes there.
 func (p *Plan) warnOfNestedKeys(want map[string]*entry) {
-	var nested []string
+	var nested, mixed []string
 	for path, e := range want {
 		if e.hasData && op.Within(path, "/config") && op.Depth(path) > 3 {
 			nested = append(nested, path)
+			for op.Depth(path) > 3 {
+				path = op.Parent(path)
+			}
+			if parent := want[path]; parent != nil && len(parent.data) > 0 {
+				mixed = append(mixed, path)
+			}
 		}
 	}
 	if len(nested) == 0 {
@@ -60,4 +66,10 @@ func (p *Plan) warnOfNestedKeys(want map[string]*entry) {
 			phrase.Plural(len(nested), "key"), some(nested)),
 		"to add nested keys with dots, as in db.url, run this for each APP after the import: "+
 			"coord export /config/APP | coord config set APP -f - --format export")
+
+	if len(mixed) > 0 {
+		slices.Sort(mixed)
+		p.Warnings = append(p.Warnings, "a key with keys below it isn't a value either, and can't become one in place, "+
+			"so give coord config set a new name for the application of "+some(slices.Compact(mixed)))
+	}
 }
