@@ -60,13 +60,13 @@ func resize(list reflect.Value, n int) {
 }
 
 // commaList returns the parts of a list such as "a, b", or nil if the text isn't one. A text with
-// quotes, an opening bracket or several lines is more likely JSON or YAML with a mistake.
+// quotes, several lines, or a bracket or dash first is more likely JSON or YAML with a mistake.
 func commaList(t reflect.Type, text string) parts {
 	text = strings.TrimSpace(text)
 	if !isList(t) || !scalar(pointee(pointee(t).Elem())) || text == "" || text == "null" {
 		return nil
 	}
-	if strings.ContainsAny(text, "\"\n") || strings.ContainsAny(text[:1], "[{'") {
+	if strings.ContainsAny(text, "\"\n") || strings.ContainsAny(text[:1], "[{'") || strings.HasPrefix(text, "- ") {
 		return nil
 	}
 

@@ -89,6 +89,9 @@ func (f filler) fromText(to reflect.Value, key, text string) error {
 	switch items := commaList(t, text); {
 	case f.json:
 	case items != nil:
+		if slices.Contains(slices.Collect(maps.Values(items)), "") { // it would match every prefix
+			return fmt.Errorf("the list %s has an empty item; remove the comma, or write the list as JSON", quoted(key))
+		}
 		return f.fromKeys(to, key, items)
 	case text != "":
 	case nests(t):

@@ -57,6 +57,7 @@ func TestStoredShapes(t *testing.T) {
 		`hosts=["a"];hosts[0]=b`:  `there is no field for the key "hosts[0]"`,
 		"hosts=[a, b]":            `the value of "hosts" isn't valid JSON for []string, at byte 2`,
 		"hosts[0]=a;hosts[999]=b": `the list "hosts" has no item [1]; number its items from 0, without gaps`,
+		"hosts=a,b,":              `the list "hosts" has an empty item; remove the comma, or write the list as JSON`,
 		"pair=1s,2s,3s":           `the list "pair" has 3 items, which don't fit [2]time.Duration`,
 	} {
 		var x shapes
