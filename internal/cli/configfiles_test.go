@@ -171,13 +171,17 @@ func assignments(t *testing.T, format, key string, value any) string {
 }
 
 const shopTemplate = `{{value "name"}}|{{valueOr "hosts" "" | parseJSON | join ";"}}|` +
-	`{{range valueOr "servers" "" | parseJSON}}{{.host}}:{{join "," .ports}};{{end}}`
+	`{{range valueOr "servers" "" | parseJSON}}{{.host}}:{{join "," .ports}};{{end}}` +
+	`{{range tree "flags"}}{{.Key}}={{.Value}};{{end}}`
 
 // rendered returns what shopTemplate must give.
 func (s shopSettings) rendered() string {
 	text := s.Name + "|" + strings.Join(s.Hosts, ";") + "|"
 	for _, x := range s.Servers {
 		text += x.Host + ":" + strings.NewReplacer("[", "", "]", "", " ", ",").Replace(fmt.Sprint(x.Ports)) + ";"
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Flags)) {
+		text += fmt.Sprintf("%s=%t;", name, s.Flags[name])
 	}
 	return text
 }
@@ -288,5 +292,21 @@ func TestNestedKeysOfImport(t *testing.T) {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		}
+	}
+}
+
+// TestWatchShowsEachChange: the second of two changes in a long value isn't cut off.
+func TestWatchShowsEachChange(t *testing.T) {
+	t.Setenv("COORD_ENDPOINTS", startMember(t))
+	middle := strings.Repeat("&a=b", 30)
+	succeed(t, "", "config", "set", "shop", "url", "west"+middle+"&tls=on")
+	p := start(t, "config", "watch", "shop")
+	until(t, "the first version is printed", func() bool { return strings.Contains(p.out.String(), "west") })
+
+	succeed(t, "", "config", "set", "shop", "url", "east"+middle+"&tls=off")
+	until(t, "the second version is printed", func() bool { return strings.Contains(p.out.String(), "east") })
+	p.interrupt()
+	if code := p.wait(t); code != 0 || !strings.Contains(p.out.String(), "tls=off") {
+		t.Errorf("exit code %d; want 0, and tls=off in:\n%s", code, p.out.String())
 	}
 }

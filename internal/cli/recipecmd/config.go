@@ -326,11 +326,11 @@ Exit code 4: --if-version isn't the current version. Nothing was changed.`,
 			if err != nil {
 				return err
 			}
-			if err := o.set(ctx, a, args[0], values, !file.replace); err != nil || file.replace {
+			if err := o.set(ctx, a, args[0], values, !file.replace); err != nil {
 				return err
 			}
 
-			warnOfMixedLists(ctx, a, args[0], values, len(args) == 1)
+			warnOfOverlaps(ctx, a, args[0], values, len(args) == 1)
 			return nil
 		}),
 	}
@@ -345,7 +345,7 @@ func configRm(g *command.Globals) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "rm APP KEY...",
 		Short:   "Delete keys of an application as a new version",
-		Long:    "Delete keys of an application, all at once, as a new version. Keys that there aren't count as deleted.",
+		Long:    "Delete keys of an application, all at once, as a new version. A key that doesn't exist is no error.",
 		Example: "  coord config rm shop motd",
 		Args:    appArgs(1, -1, "a key"),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
@@ -413,6 +413,9 @@ func printVersions(a *command.Invocation, app, key string, versions []spec.KeyVe
 	for i, v := range versions {
 		what := changed(&v.ConfigVersion)
 		if key != "" {
+			what = cellFrom(value(i), 0)
+		}
+		if key != "" && a.Output != "raw" {
 			_, what = valueChange{value(i + 1), value(i)}.cells()
 		}
 		rows = append(rows, []string{strconv.FormatInt(v.Version, 10), command.Stamp(v.Time.Std()), command.Plain(v.Author), what, command.Plain(v.Comment)})
@@ -427,8 +430,8 @@ func printVersions(a *command.Invocation, app, key string, versions []spec.KeyVe
 	for i, v := range versions {
 		c := valueChange{value(i + 1), value(i)}
 		if c.from != nil && c.to != nil && max(len(*c.from), len(*c.to)) > excerptBytes {
-			more := diffCommand(app, key, versions[i+1].Version, v.Version)
-			c.printLines(a, fmt.Sprint("version ", v.Version), more)
+			a.Out.Line("\nversion %d:", v.Version)
+			c.printLines(a, diffCommand(app, key, versions[i+1].Version, v.Version))
 		}
 	}
 }

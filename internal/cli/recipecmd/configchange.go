@@ -77,12 +77,11 @@ func cellFrom(value *string, start int) string {
 	return cell
 }
 
-// printLines prints the difference below a title. more is the command that prints all of it; without
+// printLines prints the difference. more is the command that prints all of it; without
 // one, nothing is cut.
-func (c valueChange) printLines(a *command.Invocation, title, more string) {
+func (c valueChange) printLines(a *command.Invocation, more string) {
 	from, to := c.texts()
 	lines, cut := treefile.TextDifference(from, to, more == "")
-	a.Out.Line("\n%s:", title)
 	for _, line := range lines {
 		a.Out.Line("  %s", line)
 	}
@@ -92,9 +91,9 @@ func (c valueChange) printLines(a *command.Invocation, title, more string) {
 }
 
 // diffCommand returns the command that shows the whole change of a key. There is none for a key that
-// coord config diff would take for a version.
+// coord config diff would take for a version, or for a change that has made no version.
 func diffCommand(app, key string, from, to int64) string {
-	if _, err := strconv.ParseInt(key, 10, 64); err == nil {
+	if _, err := strconv.ParseInt(key, 10, 64); err == nil || from < 1 || from >= to {
 		return ""
 	}
 	return command.Proposal("config diff", app, key, fmt.Sprint(from), fmt.Sprint(to))

@@ -80,7 +80,8 @@ func printDiff(a *command.Invocation, d *spec.ConfigDiff, complete bool) {
 		if !complete {
 			more = diffCommand(d.App, x.Key, d.From, d.To)
 		}
-		valueChange{x.From, x.To}.printLines(a, command.Plain(x.Key), more)
+		a.Out.Line("\n%s:", command.Plain(x.Key))
+		valueChange{x.From, x.To}.printLines(a, more)
 	}
 }
 
@@ -192,7 +193,8 @@ func (w *configWatcher) print(now config.Config, changes []config.Difference) {
 		w.a.Out.Line("%s", line)
 	}
 	for _, d := range changes {
-		from, to := valueChange{d.From, d.To}.cells()
+		c := valueChange{d.From, d.To}
+		from, to := c.cells()
 		switch {
 		case d.From == nil:
 			w.a.Out.Line("+ %s  %s", command.Plain(d.Key), to)
@@ -200,6 +202,9 @@ func (w *configWatcher) print(now config.Config, changes []config.Difference) {
 			w.a.Out.Line("- %s", command.Plain(d.Key))
 		default:
 			w.a.Out.Line("~ %s  %s -> %s", command.Plain(d.Key), from, to)
+			if _, whole := c.excerpt(); !whole && w.a.Output != "raw" {
+				c.printLines(w.a, diffCommand(now.App, d.Key, w.before.Number, now.Number))
+			}
 		}
 	}
 }

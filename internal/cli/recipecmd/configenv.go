@@ -21,20 +21,29 @@ func (s *configRunner) addVariables(out *outcome, values map[string]string) erro
 		return errors.New(detail(err))
 	}
 
-	var unsafe []string
+	var ownNames []appconfig.Variable
 	for i := range list {
 		v := &list[i]
-		renamed, ownName := v.IsRenamed(), s.prefix+v.Key
+		if capitals := strings.ToUpper(v.Key); v.Name == v.Key && values[capitals] != v.Value {
+			s.tellOnce("%s and %s of %s have different values, and each keeps its name", v.Key, capitals, s.app)
+		}
+
+		own := appconfig.Variable{Name: s.prefix + v.Key, Key: v.Key, Value: v.Value}
+		own.Allowed = slices.Contains(s.allowed, own.Name) || slices.Contains(s.allowed, s.prefix+v.Name)
+		if v.IsRenamed() && !own.LeftOut() && len(own.Name+"="+own.Value) < maxVariable {
+			ownNames = append(ownNames, own)
+		}
 		v.Name = s.prefix + v.Name
-		v.Allowed = slices.Contains(s.allowed, v.Name) || slices.Contains(s.allowed, ownName)
+		v.Allowed = slices.Contains(s.allowed, v.Name)
+	}
+
+	var unsafe []string
+	for _, v := range slices.Concat(list, ownNames) {
 		switch assignment := v.Name + "=" + v.Value; {
 		case v.LeftOut():
 			unsafe = append(unsafe, v.Name)
 		case len(assignment) < maxVariable:
 			out.env = append(out.env, assignment)
-			if renamed {
-				out.env = append(out.env, ownName+"="+v.Value)
-			}
 		case s.envFile != "" || len(s.made) > 0:
 			s.tellOnce("%s of %s: only in files, because it is too long for a variable", v.Name, s.app)
 		default:

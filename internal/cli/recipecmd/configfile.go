@@ -2,7 +2,6 @@ package recipecmd
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cli/valuefile"
@@ -47,6 +45,9 @@ func (f *valuesFile) read(a *command.Invocation) (map[string]string, error) {
 		name = "standard input"
 	}
 	values, notes, err := valuefile.Read(f.name, raw, f.Options)
+	if _, hasTop := values["."]; hasTop {
+		err = &valuefile.ChoiceError{Why: "it looks like the output of coord export", Option: "format", Value: "export"}
+	}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if bad := appconfig.CheckKey(key); bad != nil && err == nil {
 			err = fmt.Errorf("key %s; rename it, or store the whole file as one value, with a KEY before -f and without --replace", detail(bad))
@@ -77,38 +78,6 @@ func (f *valuesFile) advise(a *command.Invocation, choice *valuefile.ChoiceError
 		return "add --" + choice.Option
 	}
 	return cmp.Or(command.Typed(a.Cmd).Again(choice.Option, choice.Value), "add --"+choice.Option+" "+choice.Value)
-}
-
-// warnOfMixedLists names the stored keys that keep a list from being what was just set. They aren't
-// deleted, because without --replace other keys keep their values.
-func warnOfMixedLists(ctx context.Context, a *command.Invocation, app string, values map[string]*string, fromFile bool) {
-	set, lists := map[string]string{}, map[string]bool{}
-	for key, value := range values {
-		set[key] = *value
-		if list, i, _ := appconfig.CutIndex(key); i >= 0 {
-			lists[list] = true
-		}
-	}
-	if !fromFile && len(lists) == 0 {
-		return
-	}
-
-	stored, err := readConfig(ctx, a, app, spec.AppVersion{})
-	if err != nil {
-		a.Note("the values are stored, but their lists couldn't be checked for old items: %s", command.Reason(err))
-		return
-	}
-
-	for _, list := range slices.Sorted(maps.Keys(lists)) {
-		if !appconfig.IsPlaceholder(stored.Values[list]) {
-			a.Warn("%q holds a whole list, so Bind and templates ignore keys such as %q; change or delete %[1]q", list, list+"[0]")
-		}
-		delete(stored.Values, list)
-	}
-	if stale := appconfig.StaleItems(stored.Values, set); fromFile && len(stale) > 0 {
-		a.Warn("the file's lists are mixed with %s from before: %s; coord config rm deletes keys",
-			phrase.Plural(len(stale), "key"), strings.Join(stale, " "))
-	}
 }
 
 // valuesToSet reads the values from the arguments, a file or standard input.

@@ -57,18 +57,23 @@ it gets a signal instead, such as SIGHUP; its subprocesses don't. On Linux, the 
 starting and has no handler yet. If the signal ends the program, it is started again. Its environment can't change with
 a reload, so pass the values in files:
 
-  --template FILE:DEST   writes DEST from the template FILE, in the format of Go's text/template. {{value "db.url"}} is a
-                         value that must exist, {{valueOr "limit" "20"}} a value with a default, and {{.Values}} has all
-                         values. {{.App}} is the application, and {{.Version}} the version.
-                         {{range value "hosts" | parseJSON}}{{.}} {{end}} loops over a list, also one with the keys
-                         hosts[0] and hosts[1]. An item's field is {{.port}}, or {{index . "port"}} if it is optional.
-                         As in consul-template, there are also split ",", join "," and trimSpace.
-                         {{range service "web"}}{{.HostPort}} {{end}} lists the passing instances of a service, with
-                         further arguments only those with these tags. An instance also has .ID, .Address, .Port, .Tags
-                         and .Meta. If the instances change DEST, that counts as a change of the configuration
+  --template FILE:DEST   writes DEST from the template FILE, in the format of Go's text/template
   --check CMD            checks the new file of the --template before it, which replaces DEST only if CMD exits with 0
                          within a minute. CMD runs in a shell. It gets the file's name in place of {}, or at its end
   --env-file DEST        writes the values to DEST as assignments, like coord config get -o env
+
+A template can use:
+
+  value "db.url"             a value that must exist. It is text, so test a flag with eq (value "debug") "true"
+  valueOr "limit" "20"       a value with a default
+  .Values, .App, .Version    all values, the application and the version
+  value "hosts" | parseJSON  a list for range, also one with the keys hosts[0] and hosts[1]. Its integers, true and false
+                             have their types. An item's field is .port; test an optional one with index . "port"
+  tree "flags"               the values whose keys begin with flags and a dot, each with the rest as .Key, and .Value
+  split ",", join ","        a list from a text, and the reverse; trimSpace removes the spaces around an item
+  service "web"              the passing instances of a service, with further arguments only those with these tags. Each
+                             has .HostPort, .ID, .Address, .Port, .Tags and .Meta. If the instances change DEST, that
+                             counts as a change of the configuration
 
 Changes that follow each other within --settle are applied together. Before a restart, the command also waits for a
 random time of up to --spread, so that not all machines restart the program at once. Restarts at the same time are
@@ -269,11 +274,11 @@ func (o *outcome) same(p *outcome) bool {
 	return slices.Equal(o.env, p.env) && maps.EqualFunc(o.files, p.files, bytes.Equal)
 }
 
-// tellOnce prints a note, unless it was printed before.
+// tellOnce prints a warning, unless it was printed before.
 func (s *configRunner) tellOnce(format string, args ...any) {
 	if note := fmt.Sprintf(format, args...); !s.told[note] {
 		s.told[note] = true
-		s.a.Note("%s", note)
+		s.a.Warn("%s", note)
 	}
 }
 
@@ -494,7 +499,7 @@ func (s *configRunner) apply(ctx context.Context) (pause time.Duration) {
 			why += "; trying again"
 		}
 		if why != s.failure {
-			s.a.Note("%s", why)
+			s.a.Warn("%s", why)
 			for line := range strings.Lines(output) {
 				s.a.Note("  %s", strings.TrimSpace(line))
 			}

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"text/template"
@@ -70,11 +72,27 @@ func functions(values map[string]string, service func(name string, tags ...strin
 			return valueOr(key, "")
 		},
 		"valueOr":   valueOr,
+		"tree":      func(key string) []keyValue { return valuesBelow(values, key) },
 		"parseJSON": parseJSON,
 		"split":     splitList,
 		"join":      joinList,
 		"trimSpace": strings.TrimSpace,
 	}
+}
+
+type keyValue struct{ Key, Value string }
+
+// valuesBelow returns the entries of a mapping, sorted by key.
+func valuesBelow(values map[string]string, mapping string) (entries []keyValue) {
+	prefix := strings.TrimSuffix(mapping, ".") + "."
+	for key, value := range values {
+		if rest, ok := strings.CutPrefix(key, prefix); ok {
+			entries = append(entries, keyValue{rest, value})
+		}
+	}
+
+	slices.SortFunc(entries, func(a, b keyValue) int { return strings.Compare(a.Key, b.Key) })
+	return entries
 }
 
 // indexedLists groups keys such as hosts[0] by their list, unless that has a value of its own.
@@ -85,6 +103,11 @@ func indexedLists(values map[string]string) map[string]map[string]string {
 			addPart(lists, list, key[len(list):], value)
 		}
 	}
+
+	maps.DeleteFunc(lists, func(_ string, parts map[string]string) bool {
+		isFirst := func(rest string) bool { return strings.HasPrefix(rest, "[0]") }
+		return !slices.ContainsFunc(slices.Collect(maps.Keys(parts)), isFirst) // a map such as pages[404]
+	})
 	return lists
 }
 
@@ -159,7 +182,7 @@ func parseJSON(text string) (any, error) {
 		return []any{}, nil
 	}
 	if !json.Valid([]byte(text)) {
-		return nil, errors.New(`the value isn't JSON; for a list such as a,b use split ","`)
+		return nil, errors.New(`the value isn't JSON such as ["a","b"]; for a,b use split ","`)
 	}
 
 	var value any

@@ -2,7 +2,6 @@ package appconfig
 
 import (
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -55,21 +54,45 @@ func Items(list string, values map[string]string) ([]map[string]string, error) {
 }
 
 // StaleItems returns the sorted keys that only earlier has, of the lists that later defines anew.
-// Without an item [0], later defines no list: it changes single items, or a map such as pages[404].
-func StaleItems(earlier, later map[string]string) []string {
-	defined := map[string]bool{}
-	for key := range later {
-		defined[key] = true
+// Numbers that don't count up from 0 are no list: they change single items, or name the entries of a
+// map, as in pages[404].
+func StaleItems(earlier, later map[string]string) (stale []string) {
+	wasList, isList := lists(earlier), lists(later)
+	isReplaced := func(list string) bool {
+		_, whole := later[list]
+		return wasList[list] && (whole || isList[list])
+	}
+
+	for key := range earlier {
+		_, stays := later[key]
+		isItem := slices.ContainsFunc(index.FindAllStringIndex(key, -1), func(at []int) bool { return isReplaced(key[:at[0]]) })
+		if !stays && (isList[key] || isItem) {
+			stale = append(stale, key)
+		}
+	}
+	slices.Sort(stale)
+	return stale
+}
+
+// lists reports for each name before an index whether its numbers count up from 0.
+func lists(values map[string]string) map[string]bool {
+	items, counts := map[string]bool{}, map[string]int{}
+	for key := range values {
 		for _, at := range index.FindAllStringIndex(key, -1) {
-			if key[at[0]:at[1]] == "[0]" {
-				defined[key[:at[0]]] = true
+			if !items[key[:at[1]]] {
+				items[key[:at[1]]] = true
+				counts[key[:at[0]]]++
 			}
 		}
 	}
 
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(earlier)), func(key string) bool {
-		_, stays := later[key]
-		isItem := slices.ContainsFunc(index.FindAllStringIndex(key, -1), func(at []int) bool { return defined[key[:at[0]]] })
-		return stays || (!defined[key] && !isItem)
-	})
+	isList := map[string]bool{}
+	for name, n := range counts {
+		next := 0
+		for items[fmt.Sprintf("%s[%d]", name, next)] {
+			next++
+		}
+		isList[name] = next == n
+	}
+	return isList
 }

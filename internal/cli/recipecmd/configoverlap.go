@@ -1,0 +1,77 @@
+package recipecmd
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/recipe/appconfig"
+)
+
+// warnOfOverlaps names the stored keys that keep a list or mapping from being what was just set.
+// They aren't deleted, because without --replace other keys keep their values.
+func warnOfOverlaps(ctx context.Context, a *command.Invocation, app string, set map[string]*string, fromFile bool) {
+	stored, err := readConfig(ctx, a, app, spec.AppVersion{})
+	if err != nil {
+		a.Note("the values are stored, but couldn't be compared with the other keys: %s", command.Reason(err))
+		return
+	}
+
+	defined, seen := map[string]string{}, map[string]bool{}
+	for _, key := range slices.Sorted(maps.Keys(set)) {
+		if _, i, _ := appconfig.CutIndex(key); fromFile || i < 0 { // an argument hosts[0]=a changes one item
+			defined[key] = *set[key]
+		}
+		for end, c := range key {
+			outer := key[:end]
+			if (c != '.' && c != '[') || seen[outer] {
+				continue
+			}
+			seen[outer] = true
+			if hidesKeys(stored.Values[outer], key[end:]) {
+				a.Warn("%q holds a whole list or mapping, and %q doesn't change it; set or delete %[1]q", outer, key)
+			}
+		}
+	}
+
+	stale := slices.DeleteFunc(appconfig.StaleItems(stored.Values, defined), func(key string) bool {
+		return seen[key] || set[key] != nil
+	})
+	stale = append(stale, belowEmptied(stored.Values, set)...)
+	if len(stale) > 0 {
+		a.Warn("a list or mapping still has %s from before: %s; coord config rm deletes keys",
+			phrase.Plural(len(stale), "key"), strings.Join(stale, " "))
+	}
+}
+
+// belowEmptied returns the stored keys below a mapping that was just set to null or {}.
+func belowEmptied(stored map[string]string, set map[string]*string) (keys []string) {
+	for _, key := range slices.Sorted(maps.Keys(stored)) {
+		for end, c := range key {
+			if c != '.' || set[key[:end]] == nil {
+				continue
+			}
+
+			// A properties file may have both log= and log.level, but only two documents give {} and more.
+			if outer := *set[key[:end]]; outer == "{}" || (outer == "" && set[key] == nil) {
+				keys = append(keys, key)
+				break
+			}
+		}
+	}
+	return keys
+}
+
+// hidesKeys reports whether a value has precedence over a key below it. rest is the end of that key.
+func hidesKeys(value, rest string) bool {
+	if appconfig.IsPlaceholder(value) {
+		return false
+	}
+	before, _, _ := appconfig.CutIndex(rest)
+	return before == "" || (strings.ContainsAny(value[:1], "[{") && json.Valid([]byte(value)))
+}
