@@ -42,23 +42,25 @@ func warnOfOverlaps(ctx context.Context, a *command.Invocation, app string, set 
 	stale := slices.DeleteFunc(appconfig.StaleItems(stored.Values, defined), func(key string) bool {
 		return seen[key] || set[key] != nil
 	})
-	stale = append(stale, belowEmptied(stored.Values, set)...)
+	stale = append(stale, belowEmptied(stored.Values, set, fromFile)...)
 	if len(stale) > 0 {
-		a.Warn("a list or mapping still has %s from before: %s; coord config rm deletes keys",
+		a.Warn("a list or mapping still has %s from before: %s; if that isn't intended, use coord config rm",
 			phrase.Plural(len(stale), "key"), strings.Join(stale, " "))
 	}
 }
 
 // belowEmptied returns the stored keys below a mapping that was just set to null or {}.
-func belowEmptied(stored map[string]string, set map[string]*string) (keys []string) {
+func belowEmptied(stored map[string]string, set map[string]*string, fromFile bool) (keys []string) {
 	for _, key := range slices.Sorted(maps.Keys(stored)) {
 		for end, c := range key {
 			if c != '.' || set[key[:end]] == nil {
 				continue
 			}
 
-			// A properties file may have both log= and log.level, but only two documents give {} and more.
-			if outer := *set[key[:end]]; outer == "{}" || (outer == "" && set[key] == nil) {
+			// An argument log= is plain text. A file has {} and keys below it if its documents were merged.
+			outer, isOld := *set[key[:end]], set[key] == nil
+			isNull := outer == "" && fromFile && isOld
+			if isNull || (outer == "{}" && (isOld || fromFile)) {
 				keys = append(keys, key)
 				break
 			}
@@ -72,6 +74,10 @@ func hidesKeys(value, rest string) bool {
 	if appconfig.IsPlaceholder(value) {
 		return false
 	}
-	before, _, _ := appconfig.CutIndex(rest)
-	return before == "" || (strings.ContainsAny(value[:1], "[{") && json.Valid([]byte(value)))
+
+	before, i, _ := appconfig.CutIndex(rest)
+	if before == "" {
+		return i == 0 || strings.ContainsAny(value, "[,") // unlike retry=3 beside retry[503]
+	}
+	return value[0] == '{' && json.Valid([]byte(value))
 }

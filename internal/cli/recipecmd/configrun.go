@@ -67,10 +67,11 @@ A template can use:
   value "db.url"             a value that must exist. It is text, so test a flag with eq (value "debug") "true"
   valueOr "limit" "20"       a value with a default
   .Values, .App, .Version    all values, the application and the version
-  value "hosts" | parseJSON  a list for range, also one with the keys hosts[0] and hosts[1]. Its integers, true and false
-                             have their types. An item's field is .port; test an optional one with index . "port"
+  value "hosts" | parseJSON  a list, from JSON or from the keys hosts[0], hosts[1] and so on. Integers, true and false have
+                             their types, and other numbers are text. In a range, an item's field is {{.port}}, and an
+                             optional one {{with index . "port"}}{{.}}{{end}}
   tree "flags"               the values whose keys begin with flags and a dot, each with the rest as .Key, and .Value
-  split ",", join ","        a list from a text, and the reverse; trimSpace removes the spaces around an item
+  value "hosts" | split ","  a list from a text. | join "," is the reverse, and trimSpace removes the spaces around an item
   service "web"              the passing instances of a service, with further arguments only those with these tags. Each
                              has .HostPort, .ID, .Address, .Port, .Tags and .Meta. If the instances change DEST, that
                              counts as a change of the configuration
