@@ -50,10 +50,10 @@ var exampleCalls = map[string][]string{
 	"dropItem":     {`'a', '7'`},
 	"values":       {`'a'`},
 	"setValues":    {`'a', ['k=']`, `'a', ['-k=-', 'hosts[0]=b c'], 'why'`},
-	"deleteValues": {`'a', ['k', 'l'], 'why'`},
+	"deleteValues": {`'a', ['k', 'l'], 'why', 0`},
 	"versions":     {`'a'`},
 	"changesSince": {`'a', 1`},
-	"rollBack":     {`'a', 1`, `'a', 1, '--help'`},
+	"rollBack":     {`'a', 1`, `'a', 1, '--help', 2`},
 }
 
 // testCommandLines: coord accepts each line of cli.js, and each repair that a member can advise.

@@ -120,7 +120,6 @@ func TestConfigEdit(t *testing.T) {
 	p.enter(kb.ModifierCtrl)
 	p.see("dialog", "Save 7 changes to shop?")
 	p.see("dialog ins", "<img src=x>")
-	p.press(kb.Tab)
 	p.fill("[name=comment]:focus", "for the sale")
 	p.inspect("config-review")
 	p.confirm("Save")
@@ -238,6 +237,7 @@ func TestConfigHistory(t *testing.T) {
 	m.commit(map[string]string{"routes": strings.ToUpper(changed)})
 	p.click("dialog button", "Roll back")
 	p.see("dialog .finding", "Not rolled back")
+	p.see("dialog", "--if-version 3")
 	p.confirm("Cancel")
 
 	p.see(".tabs", "Version 3")
@@ -288,6 +288,58 @@ func testConfigReader(m *member) {
 	p.gone("button", "Delete")
 	p.edit("limit", "60")
 	p.click("button", "Review and save…")
+	p.see("dialog", "--if-version 2")
 	p.confirm("Save")
 	m.wantData("/config/shop/limit", "60")
+
+	m.do("PUT", "/rules/config/shop/.history", `{"acl":[{"scheme":"world","id":"anyone","perms":"crw"}]}`)
+	m.do("PUT", "/rules/config/shop", `{"acl":[{"scheme":"world","id":"anyone","perms":"rw"}]}`)
+	p.gone("button", "Add")
+	p.see("button", "Edit")
+}
+
+// TestConfigOfManyKeys: what is left out at first can be shown, and an existing key isn't added.
+func TestConfigOfManyKeys(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	filler := strings.Repeat("x", 2000)
+	values := map[string]string{"long": filler + "middle" + filler}
+	for i := range 450 {
+		values[fmt.Sprint("key", i)] = "1"
+	}
+	m.commit(values)
+
+	p := m.open("config/shop")
+	p.click("button", "Show more keys")
+	p.click(row("long")+" button", "Delete")
+	p.click(".diff button", "… show 2,006 characters …")
+	p.see(".diff", "middle")
+
+	p.fill("[name=key]", "key7")
+	p.enter(kb.ModifierNone)
+	p.see(".toast", "key7 exists already")
+	p.gone("textarea", "")
+}
+
+// TestConfigAndSignIn: a draft outlasts a sign-in, and nothing of it is left after a sign-out.
+func TestConfigAndSignIn(t *testing.T) {
+	t.Parallel()
+	p := startMember(t).open("config/shop")
+	p.add("password", "secret")
+	p.visit("access")
+	p.fill("[name=secret]", "ann:pw")
+	p.enter(kb.ModifierNone)
+	p.see(".user", "ann")
+
+	p.visit("config/shop")
+	p.click("button", "Review and save…")
+	p.see("dialog", "secret")
+	p.confirm("Cancel")
+
+	p.visit("access")
+	p.click("button", "Sign out")
+	p.see("[name=secret]", "")
+	p.until("!document.querySelector('dialog')")
+	p.visit("config/shop")
+	p.see("main", "This application has no values")
 }

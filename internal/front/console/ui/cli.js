@@ -10,8 +10,11 @@ const member = `${location.protocol}//${location.hostname}:${port}${prefix}`
 const isDefault = /^http:\/\/(localhost|127\.0\.0\.1):7070$/.test(member)
 const endpoint = isDefault ? [] : ['--endpoints', prefix ? member : member.replace('http://', '')]
 
-export const quote = (word = '') =>
-  /^[\w./:@=-]+$/.test(word) && word[0] !== '=' ? word : `'${word.replaceAll("'", `'\\''`)}'`
+/** Quotes a word for a shell. A terminal would turn a pasted carriage return into a line feed. */
+export function quote(word = '') {
+  if (/^[\w./:@=-]+$/.test(word) && word[0] !== '=') return word
+  return `'${word.replaceAll("'", `'\\''`).split('\r').join(`'$'\\r''`)}'`
+}
 
 /**
  * Returns a command line for this member. It has "--" only if an argument looks like a flag.
@@ -28,6 +31,10 @@ function line(command, args = [], flags = []) {
  * @type {(name: string, value: string | number | boolean) => string[]}
  */
 const flag = (name, value) => (!value ? [] : value === true ? [name] : [name, String(value)])
+
+/** base is the version that a configuration must have, or -1 for any. */
+const commitFlags = (comment = '', base = -1) =>
+  [...flag('-m', comment), ...flag('--if-version', base >= 0 && String(base))]
 
 export const coord = {
   status: () => line('status'),
@@ -89,12 +96,12 @@ export const coord = {
 
   applications: () => line('config ls'),
   values: (app = '') => line('config get', [app]),
-  setValues: (app = '', assignments = [''], comment = '') =>
-    line('config set', [app, ...assignments], flag('-m', comment)),
-  deleteValues: (app = '', keys = [''], comment = '') =>
-    line('config rm', [app, ...keys], flag('-m', comment)),
+  setValues: (app = '', assignments = [''], comment = '', base = -1) =>
+    line('config set', [app, ...assignments], commitFlags(comment, base)),
+  deleteValues: (app = '', keys = [''], comment = '', base = -1) =>
+    line('config rm', [app, ...keys], commitFlags(comment, base)),
   versions: (app = '') => line('config history', [app]),
   changesSince: (app = '', version = 0) => line('config diff', [app, String(version)]),
-  rollBack: (app = '', version = 0, comment = '') =>
-    line('config rollback', [app, String(version)], flag('-m', comment)),
+  rollBack: (app = '', version = 0, comment = '', base = -1) =>
+    line('config rollback', [app, String(version)], commitFlags(comment, base)),
 }

@@ -1,16 +1,19 @@
 // Dialogs. Each keeps what it was opened with, so a user confirms exactly what the dialog shows.
 import { html, useLayoutEffect, useRef, useState } from './shared/preact.js'
 import { languages, offered } from './commands.js'
-import { refresh } from './live.js'
+import { oldSince, refresh } from './live.js'
 import { Action, Choice, Copyable, Failure } from './parts.js'
 import { route } from './route.js'
-import { send } from './socket.js'
+import { authorization, send } from './socket.js'
 import { Store } from './store.js'
 
 const current = new Store(/** @type {Content} */ (null))
 const message = new Store('')
 const close = () => document.querySelector('dialog')?.close()
 route.listeners.add(close)
+
+// The page is built anew for each user, which would open the last dialog of the one before.
+authorization.listeners.add(() => current.set(null))
 
 /** Confirms an action for a few seconds, also to screen readers. */
 export function announce(text = '') {
@@ -73,6 +76,7 @@ function Confirmation(q) {
   const command = typeof q.command === 'function' ? q.command(values) : q.command
   const onInput = (/** @type {{target: HTMLInputElement}} */ { target: { name, value, type, checked } }) =>
     setValues(old => ({ ...old, [name]: type === 'checkbox' && !checked ? '' : value }))
+  const status = oldSince.use() ? 'Waiting for the cluster…' : state.busy && 'Waiting for the answer…'
   const visible = (text = '') => text.replace(/[\s\p{Cf}]/gu, '')
 
   async function submit(/** @type {Event} */ e) {
@@ -99,7 +103,7 @@ function Confirmation(q) {
         ${command.coord && html`<${Copyable} text=${command.coord} />`}
         ${state.problem && html`<div role="alert"><${Failure} problem=${state.problem} /></div>`}
         <div class="tools">
-          <span class="dim" role="status">${state.progress}</span>
+          <span class="dim" role="status">${state.progress || status}</span>
           <button type="button" class="btn quiet right" onClick=${close}>${state.progress ? 'Stop' : 'Cancel'}</button>
           <${Action} kind=${q.retype ? 'danger' : 'main'} disabled=${state.busy || visible(q.retype) !== visible(values.retyped)}>${q.button}<//>
         </div>

@@ -10,11 +10,18 @@ const contextLines = 2
 const contextCharacters = 80
 const changedCharacters = 1000
 
+/** Stands for a part of a text until it is clicked. */
+function Gap({ text = '' }) {
+  const [open, setOpen] = useState(false)
+  return open ? text : html`<button type="button" class="link" onClick=${() => setOpen(true)}>
+    ${` … show ${count(text.length)} characters … `}
+  </button>`
+}
+
 /** Shortens a text in the middle, if it is much longer than both its ends. */
 function shorten(text = '', end = 0) {
   if (text.length <= 3 * end) return text
-  const gap = ` … ${count(text.length - 2 * end)} characters … `
-  return html`${text.slice(0, end)}<i>${gap}</i>${text.slice(-end)}`
+  return html`${text.slice(0, end)}<${Gap} text=${text.slice(end, -end)} />${text.slice(-end)}`
 }
 
 /** Shows a line from compare. A changed line ending would be invisible without its sign. */

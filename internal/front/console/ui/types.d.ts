@@ -141,5 +141,5 @@ type Instance = {
 type Queue = { queue: string; length: number; received: number; delayed?: number; failed?: number; max_items: number; max_attempts?: number; retry_delay?: string }
 type Item = { id: string; data: string; priority: number; pushed: string; attempts?: number; session?: string; due?: string; reason?: string }
 type Version = { app: string; version: number; author: string; comment: string; rolled_back_to?: number; time?: string }
-type Config = Version & { values: Record<string, string>; etag?: string; may_write: boolean; may_delete: boolean }
+type Config = Version & { values: Record<string, string>; etag?: string; may_write: boolean; may_add: boolean; may_delete: boolean }
 type Difference = { key: string; from: string | null; to: string | null }

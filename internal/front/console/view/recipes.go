@@ -3,6 +3,7 @@ package view
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -97,9 +98,21 @@ func configs(ctx context.Context, x handler.Request, q *Query) (any, error) {
 	})
 }
 
-// config shows the current values of an application, and whether the caller may change them. The
-// API's response changes with every write to the cluster, so the socket would keep sending it.
+// config lists the beginnings of an application's values. During an upgrade, it serves the pages
+// that have come from members of release 0.7.
 func config(ctx context.Context, x handler.Request, q *Query) (any, error) {
+	c, err := appconfig.New(x).Get(ctx, q.Name, op.ReadOptions{})
+	if err != nil {
+		return nil, err
+	}
+	return describe(cut(slices.Sorted(maps.Keys(c.Values)), 0, q), func(key string) (any, error) {
+		return map[string]string{"key": key, "value": preview([]byte(c.Values[key]))}, nil
+	})
+}
+
+// application shows the values of a configuration, and whether the caller may change them. The
+// API's response changes with every write to the cluster, so the socket would keep sending it.
+func application(ctx context.Context, x handler.Request, q *Query) (any, error) {
 	c, err := appconfig.New(x).Get(ctx, q.Name, op.ReadOptions{})
 	if err != nil {
 		return nil, err
@@ -110,16 +123,19 @@ func config(ctx context.Context, x handler.Request, q *Query) (any, error) {
 		Values    map[string]string `json:"values"`
 		ETag      string            `json:"etag,omitempty"` // for If-Match, if the application exists
 		MayWrite  bool              `json:"may_write"`
+		MayAdd    bool              `json:"may_add"`
 		MayDelete bool              `json:"may_delete"`
 	}{ConfigVersion: handler.NewConfigVersion(q.Name, c.Version), Values: c.Values}
 	if c.Node.Czxid != 0 {
 		out.ETag = spec.JSON.ETag(c.Tag())
 	}
 
-	// Each commit writes the application's node, and creates a version below it.
-	const commit = op.Write | op.Make
-	allowed, denied := handler.RightsAt(x.State(), op.Join(appconfig.Dir, q.Name), x.Auth())
-	out.MayWrite = allowed&commit == commit && denied&commit == 0
+	// Each commit writes the application's node, and creates a version in its history.
+	dir := op.Join(appconfig.Dir, q.Name)
+	allowed, denied := handler.RightsAt(x.State(), dir, x.Auth())
+	inHistory, _ := handler.RightsAt(x.State(), op.Join(dir, ".history"), x.Auth())
+	out.MayWrite = allowed&^denied&op.Write != 0 && inHistory&op.Make != 0
+	out.MayAdd = out.MayWrite && allowed&op.Make != 0
 	out.MayDelete = out.MayWrite && allowed&op.Remove != 0
 	return out, nil
 }

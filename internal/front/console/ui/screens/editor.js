@@ -19,7 +19,7 @@ const maxCharacters = 80_000
  * @type {Map<string, {base: TreeNode, text: string}>}
  */
 export const drafts = new Map()
-authorization.listeners.add(() => drafts.clear())
+authorization.listeners.add(header => header || drafts.clear())
 addEventListener('beforeunload', e => void (drafts.size && e.preventDefault()))
 
 /** @type {(node: TreeNode) => Command} */

@@ -15,7 +15,7 @@ export const Unsaved = ({ app = '' }) => isUnsaved(app) && html`<span class="tag
 
 export function Application({ app = '', history = false }) {
   /** @type {Live<Config>} */
-  const { data: config, problem } = useLive(view('config', { name: app }))
+  const { data: config, problem } = useLive(view('application', { name: app }))
   const draft = useDraft(app)
   const [filter, onFilter] = useState('')
   useCommands({

@@ -6,6 +6,7 @@ import { failure, send } from '../../socket.js'
 const maxTries = 5
 
 export const configURL = (app = '') => '/v1/config/' + encodeURIComponent(app)
+export const readConfig = (app = '') => send({ url: '/ui/views/application?name=' + encodeURIComponent(app) })
 
 /**
  * Returns the value of a key, or null. A key may have the name of something that objects inherit.
@@ -14,19 +15,22 @@ export const configURL = (app = '') => '/v1/config/' + encodeURIComponent(app)
 export const valueOf = ({ values }, key) => (Object.hasOwn(values, key) ? values[key] : null)
 
 /**
- * The request has only the changed keys, so all other values keep their bytes.
- * @type {(app: string, changes: Omit<Difference, 'from'>[], comment?: string) => Command}
+ * The request has only the changed keys, so all other values keep their bytes. With a base, it
+ * fails if the configuration has changed since.
+ * @type {(app: string, changes: Omit<Difference, 'from'>[], comment?: string, base?: Config) => Command}
  */
-export function committing(app, changes, comment = '') {
+export function committing(app, changes, comment = '', base = undefined) {
   const keys = changes.map(c => c.key)
   const values = Object.fromEntries(changes.map(c => [c.key, c.to]))
-  const call = { method: 'PUT', url: configURL(app) + '?merge', body: JSON.stringify({ values, comment }) }
+  const condition = base && (base.etag ? { if_match: base.etag } : { if_none_match: '*' })
+  const body = JSON.stringify({ values, comment })
+  const call = { method: 'PUT', url: configURL(app) + '?merge', body, ...condition }
 
   if (changes.every(c => c.to === null)) {
     const list = keys.map(key => golang`${key}`).join(', ')
     return {
       ...call, title: 'Delete values in a new version',
-      coord: coord.deleteValues(app, keys, comment),
+      coord: coord.deleteValues(app, keys, comment, base?.version),
       go: golang`version, err := config.Delete(ctx, client, ${app}, ` + `[]string{${list}})`,
     }
   }
@@ -38,7 +42,7 @@ export function committing(app, changes, comment = '') {
   const pairs = changes.map(c => golang`${c.key}: ${c.to ?? ''}`).join(', ')
   return {
     ...call, title: 'Set values in a new version',
-    coord: keys.some(key => key.includes('=')) ? '' : coord.setValues(app, assignments, comment),
+    coord: keys.some(key => key.includes('=')) ? '' : coord.setValues(app, assignments, comment, base?.version),
     go: golang`version, err := config.Set(ctx, client, ${app}, ` + `map[string]string{${pairs}})`,
   }
 }
@@ -51,7 +55,7 @@ export function committing(app, changes, comment = '') {
  */
 export async function commit(app, changes, comment) {
   for (let tries = 1; ; tries++) {
-    const read = await send({ url: '/ui/views/config?name=' + encodeURIComponent(app) })
+    const read = await readConfig(app)
     if (read.problem) return read
 
     // A key has the wanted value already if the answer to an earlier save was lost.
@@ -59,8 +63,7 @@ export async function commit(app, changes, comment) {
     if (stale?.from === null) return failure(409, 'node_exists', `Not saved: ${stale.key} exists`)
     if (stale) return failure(412, 'bad_version', `Not saved: ${stale.key} has changed meanwhile`)
 
-    const condition = read.data.etag ? { if_match: read.data.etag } : { if_none_match: '*' }
-    const answer = await send({ ...committing(app, changes, comment), ...condition })
+    const answer = await send(committing(app, changes, comment, read.data))
     if (answer.status !== 412 || tries === maxTries) return answer
   }
 }

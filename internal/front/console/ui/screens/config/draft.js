@@ -25,7 +25,8 @@ import { valueOf } from './commit.js'
 const empty = { edits: new Map(), open: '', newKey: '', comment: '' }
 const drafts = new Store(/** @type {Map<string, Draft>} */ (new Map()))
 
-authorization.listeners.add(() => drafts.set(new Map()))
+// A draft has values that the next user may not read. One that began without an account has none.
+authorization.listeners.add(header => header || drafts.set(new Map()))
 addEventListener('beforeunload', e => {
   if ([...drafts.value.keys()].some(isUnsaved)) e.preventDefault()
 })

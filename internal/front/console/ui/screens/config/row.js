@@ -64,7 +64,8 @@ function Conflict({ from, to, onKeep, onDrop }) {
     <div class="tools">
       <button class="btn" onClick=${onKeep}>Keep mine</button>
       <button class="btn" onClick=${onDrop}>Take theirs</button>
-      <span class="note">To have both, add their change to your value, and keep that.</span>
+      ${to !== null && html`
+        <span class="note">To have both, add their change to your value, and keep that.</span>`}
     </div>
   </div>`
 }

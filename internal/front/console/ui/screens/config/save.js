@@ -14,17 +14,20 @@ import { discard, draftOf, dropEdits, pending, update, useDraft } from './draft.
 const hints = {
   bad_version: 'Your changes are kept. Cancel to compare them with the current values.',
   outcome_unknown: 'Your changes are kept. If they were saved, they no longer show as unsaved.',
+  too_large: 'Your changes are kept. Cancel to correct them.',
 }
+hints.bad_path = hints.too_large
 hints.node_exists = hints.bad_version
 
 /** Unlike a field of the dialog, it keeps its text while the user resolves a conflict. */
 const Comment = ({ app = '' }) => html`<label class="choose pager">Comment
-  <input class="input" name="comment" value=${useDraft(app).comment}
+  <input class="input" name="comment" autofocus value=${useDraft(app).comment}
     onInput=${(/** @type {Typing} */ e) => update(app, { comment: e.currentTarget.value })} />
 </label>`
 
 /** @type {(config: Config, draft: Draft, changes: Difference[]) => void} */
-function review({ app, version, etag }, { edits }, changes) {
+function review(config, { edits }, changes) {
+  const { app, version, etag } = config
   update(app, { open: '' })
   ask({
     title: `Save ${plural(changes.length, 'change')} to ${app}?`,
@@ -38,10 +41,10 @@ function review({ app, version, etag }, { edits }, changes) {
       <${Differences} of=${changes} />
       <${Comment} app=${app} />`,
     button: 'Save',
-    command: () => committing(app, changes, draftOf(app).comment),
+    command: () => committing(app, changes, draftOf(app).comment, config),
     async run() {
       const answer = await commit(app, changes, draftOf(app).comment)
-      if (answer.problem) answer.problem.hint ??= hints[answer.problem.code]
+      if (answer.problem) answer.problem.hint = hints[answer.problem.code] ?? answer.problem.hint
       refresh()
       return answer
     },
@@ -74,7 +77,9 @@ export function SaveBar({ config, draft }) {
   const { app } = config
   const { changes, blocked } = pending(draft, config)
   const total = changes.length + blocked.length
-  useCommands(committing(app, changes.length ? changes : [{ key: 'KEY', to: 'VALUE' }], draft.comment))
+  useCommands(changes.length
+    ? committing(app, changes, draft.comment, config)
+    : committing(app, [{ key: 'KEY', to: 'VALUE' }]))
 
   function submit(/** @type {Event} */ e) {
     e.preventDefault()

@@ -4,16 +4,17 @@ import { coord } from '../../cli.js'
 import { golang, useCommands } from '../../commands.js'
 import { ask } from '../../dialogs.js'
 import { Differences } from '../../difference.js'
-import { eventual, useLive } from '../../live.js'
+import { eventual, refresh, useLive } from '../../live.js'
 import { Action, Age, Empty, Missing } from '../../parts.js'
 import { send } from '../../socket.js'
-import { configURL } from './commit.js'
+import { configURL, readConfig } from './commit.js'
 
-/** @type {(app: string, version: number, comment?: string) => Command} */
-const rollback = (app, version, comment = '') => ({
+/** @type {(app: string, version: number, comment?: string, base?: Config) => Command} */
+const rollback = (app, version, comment = '', base = undefined) => ({
   title: `Roll back to version ${version}`,
   method: 'POST', url: `${configURL(app)}/rollback`, body: JSON.stringify({ version, comment }),
-  coord: coord.rollBack(app, version, comment),
+  if_match: base?.etag,
+  coord: coord.rollBack(app, version, comment, base?.version),
   go: golang`version, err := config.Rollback(ctx, client, ${app}, ${version})`,
 })
 
@@ -28,22 +29,27 @@ function Changes({ app = '', from = 0, to = 0 }) {
 }
 
 /** @type {(config: Config, version: number, onDone: () => void) => void} */
-const confirmRollback = ({ app, etag }, version, onDone) => ask({
-  title: `Roll ${app} back to version ${version}?`,
-  kind: 'review',
-  text: html`Programs that follow this configuration get these changes at once, as a new version.
-    <${Changes} app=${app} from=${version} />`,
-  fields: ['Comment'], button: 'Roll back', done: 'Rolled back', onDone,
-  command: v => rollback(app, version, v.Comment),
-  async run(command) {
-    const answer = await send({ ...command, if_match: etag })
-    if (answer.problem?.status === 412) {
+function confirmRollback(base, version, onDone) {
+  const { app } = base
+  ask({
+    title: `Roll ${app} back to version ${version}?`,
+    kind: 'review',
+    text: html`Programs that follow this configuration get these changes at once, as a new version.
+      <${Changes} app=${app} from=${version} />`,
+    fields: ['Comment'], button: 'Roll back', done: 'Rolled back', onDone,
+    command: v => rollback(app, version, v.Comment, base),
+    async run(command) {
+      const answer = await send(command)
+      if (answer.problem?.status !== 412) return answer
+
+      base = (await readConfig(app)).data ?? base
+      refresh()
       answer.problem.detail = `Not rolled back: ${app} has changed meanwhile`
-      answer.problem.hint = 'Cancel, and look at the change before you roll back.'
-    }
-    return answer
-  },
-})
+      answer.problem.hint = 'Look at the differences again before you roll back.'
+      return answer
+    },
+  })
+}
 
 /** @param {{of: Version}} props */
 export const Written = ({ of: v }) =>
