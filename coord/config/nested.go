@@ -301,7 +301,9 @@ func (f filler) entries(ps parts, elem reflect.Type) (entries map[string]parts, 
 	}
 	for key, text := range ps {
 		end := nextDot(key, 0)
-		taken := !appconfig.IsPlaceholder(ps[key[:end]])
+		own, hasOwn := ps[key[:end]]
+		isText := hasOwn && own == "" && !isMap(pointee(elem)) // for any, log= stays beside log.level
+		taken := isText || !appconfig.IsPlaceholder(own)
 		switch {
 		case !f.json && isList(elem):
 			list, _, _ := appconfig.CutIndex(key)

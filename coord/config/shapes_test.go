@@ -40,6 +40,7 @@ func TestStoredShapes(t *testing.T) {
 		"hosts=;pair=;nodes=;flags=;day=;db=": `{}`,
 		"db={};db.pool=1":                     `{"DB":{"Pool":1}}`,
 		"note=;free=":                         `{"Free":"","Note":""}`,
+		"free.log=;free.log.level=x":          `{"Free":{"log":"","log.level":"x"}}`,
 		"flags={};flags.a=true":               `{"Flags":{"a":true}}`,
 		"deep.a={};deep.a.b=1;deep.c=":        `{"Deep":{"a":{"b":1},"c":null}}`,
 		"free=;free.a={};free.a.b=1":          `{"Free":{"a":{"b":1}}}`,

@@ -158,7 +158,8 @@ type state[T any] struct {
 // A file's null, or a key without a value, is stored as the empty text. It gives an empty list, map
 // or string, also for *string and any, and a struct with its defaults. For another pointer, the key
 // counts as missing. For a number, a boolean or a duration, it is invalid. If a key has a value and
-// also keys below it, these count only if the value is empty, {} or [].
+// also keys below it, these count only if the value is empty, {} or []. Within any, keys below a
+// text keep their dots instead.
 func Bind[T any](ctx context.Context, c Source, name string, opts ...Option) (*Value[T], error) {
 	b := binding{every: 10 * time.Second, first: 10 * time.Second}
 	for _, o := range opts {

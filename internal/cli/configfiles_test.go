@@ -310,3 +310,21 @@ func TestWatchShowsEachChange(t *testing.T) {
 		t.Errorf("exit code %d; want 0, and tls=off in:\n%s", code, p.out.String())
 	}
 }
+
+// TestTemplateWithoutLists: a template of release 0.7 gets no JSON for keys such as hosts[0].
+func TestTemplateWithoutLists(t *testing.T) {
+	testenv.NeedProcesses(t)
+	t.Setenv("COORD_ENDPOINTS", startMember(t))
+	succeed(t, "", "config", "set", "shop", "hosts[0]=a", "gap[0]=a", "gap[5]=b", "empty=", "empty[0]=a")
+
+	dest := filepath.Join(t.TempDir(), "shop.conf")
+	const text = `{{valueOr "hosts" "local"}}|{{valueOr "gap" "none"}}|{{value "empty"}}`
+	if err := os.WriteFile(dest+".tmpl", []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	got := succeed(t, "", "config", "run", "shop", "--template", dest+".tmpl:"+dest, "--", "cat", dest).out
+	if want := "local|none|"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -153,6 +153,10 @@ type renderedFile struct {
 	template     *template.Template
 	source, dest string
 	check        string // a shell command; may be empty
+
+	// Only a template with parseJSON gets keys such as hosts[0] as a list. Any other one expects the
+	// key's own text, or its default.
+	parsesJSON bool
 }
 
 // outcome is the result of a version: environment variables and files.
@@ -258,7 +262,7 @@ func (s *configRunner) render(ctx context.Context, x *appConfig) (*outcome, erro
 			Version int64
 			Values  map[string]string
 		}{s.app, x.Version, x.Values}
-		if err := m.template.Funcs(functions(x.Values, service)).Execute(&b, data); err != nil {
+		if err := m.template.Funcs(m.functions(x.Values, service)).Execute(&b, data); err != nil {
 			return nil, err
 		}
 		if m.check != "" && (s.now == nil || !bytes.Equal(b.Bytes(), s.now.files[m.dest])) {

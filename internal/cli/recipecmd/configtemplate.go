@@ -45,14 +45,19 @@ func readTemplate(spec string) (m renderedFile, err error) {
 	if err != nil {
 		return m, fmt.Errorf("%s: %w", m.source, err)
 	}
-	m.template, err = template.New(filepath.Base(m.source)).Option("missingkey=error").Funcs(functions(nil, nil)).Parse(text)
+	m.parsesJSON = strings.Contains(text, "parseJSON")
+	m.template, err = template.New(filepath.Base(m.source)).Option("missingkey=error").Funcs(m.functions(nil, nil)).Parse(text)
 	return m, err
 }
 
 // functions returns the functions for templates. Those for lists have the names and the order of
 // arguments of consul-template. Their errors don't quote values, which may be secret.
-func functions(values map[string]string, service func(name string, tags ...string) ([]discovery.Instance, error)) template.FuncMap {
-	lists := indexedLists(values)
+func (m renderedFile) functions(values map[string]string, service func(name string, tags ...string) ([]discovery.Instance, error)) template.FuncMap {
+	var lists map[string]map[string]string
+	if m.parsesJSON {
+		lists = indexedLists(values)
+	}
+
 	valueOr := func(key, other string) (string, error) {
 		if lists[key] != nil {
 			return listAsJSON(key, lists[key])

@@ -28,7 +28,7 @@ func TestTemplateLists(t *testing.T) {
 		`{{value "yaml" | parseJSON | join ","}}`: "join: the items are lists or mappings; use range",
 	} {
 		var b strings.Builder
-		err := template.Must(template.New("").Funcs(functions(values, nil)).Parse(text)).Execute(&b, nil)
+		err := template.Must(template.New("").Funcs(renderedFile{parsesJSON: true}.functions(values, nil)).Parse(text)).Execute(&b, nil)
 		got := b.String()
 		if err != nil {
 			_, got, _ = strings.Cut(err.Error(), "error calling ")

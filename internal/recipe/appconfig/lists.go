@@ -53,7 +53,7 @@ func Items(list string, values map[string]string) ([]map[string]string, error) {
 	return items, nil
 }
 
-// StaleItems returns the sorted keys that only earlier has, of the lists that later defines anew.
+// StaleItems returns the keys to delete, sorted, so that each later list replaces the earlier one.
 // Numbers that don't count up from 0 are no list: they change single items, or name the entries of a
 // map, as in pages[404].
 func StaleItems(earlier, later map[string]string) (stale []string) {

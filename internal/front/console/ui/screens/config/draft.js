@@ -25,7 +25,7 @@ import { valueOf } from './commit.js'
 const empty = { edits: new Map(), open: '', newKey: '', comment: '' }
 const drafts = new Store(/** @type {Map<string, Draft>} */ (new Map()))
 
-// A draft has values that the next user may not read. One that began without an account has none.
+// A sign-out drops the drafts, because the next user may lack the right to read their values.
 authorization.listeners.add(header => header || drafts.set(new Map()))
 addEventListener('beforeunload', e => {
   if ([...drafts.value.keys()].some(isUnsaved)) e.preventDefault()
