@@ -3,10 +3,13 @@ package api
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/getkin/kin-openapi/openapi3"
+	"github.com/getkin/kin-openapi/openapi3filter"
 
 	"github.com/coord-kv/coord/api/spec"
 )
@@ -77,4 +80,97 @@ func TestOpenAPIAllowsNewFields(t *testing.T) {
 			t.Errorf("%q: %v", query, err)
 		}
 	}
+}
+
+// The document names some media types only in the description of a response, and the validator
+// can't decode some others. The copy that validates all exchanges lists both without a schema, so
+// it still refuses a media type that the route doesn't declare.
+func init() {
+	load := openAPIDoc
+	openAPIDoc = sync.OnceValues(func() (*openapi3.T, error) {
+		doc, err := load()
+		if err != nil {
+			return nil, err
+		}
+
+		for _, i := range spec.All() {
+			for _, format := range i.Formats {
+				r := doc.Paths.Value(i.Path).GetOperation(i.Method).Responses.Status(i.Status).Value
+				if r.Content[format] == nil || openapi3filter.RegisteredBodyDecoder(format) == nil {
+					r.Content[format] = openapi3.NewMediaType()
+				}
+			}
+		}
+		return doc, nil
+	})
+}
+
+// TestOpenAPIResultsHaveTypes: each media type of a response has a schema, and no successful result
+// mixes JSON with strings. Otherwise a generated TypeScript client couldn't access any field.
+func TestOpenAPIResultsHaveTypes(t *testing.T) {
+	for i, o := range describedOperations(t) {
+		var hasJSON, hasString bool
+		for status, r := range o.Responses.Map() {
+			for format, media := range r.Value.Content {
+				if media.Schema == nil || media.Schema.Value.IsEmpty() {
+					t.Errorf("%s: %s with status %s has no schema", i.ID, format, status)
+				} else if status[0] == '2' {
+					hasJSON = hasJSON || format == "application/json"
+					hasString = hasString || media.Schema.Value.Type.Includes("string")
+				}
+			}
+		}
+
+		if hasJSON && hasString {
+			t.Errorf("%s: the result is JSON or a string, want only one of them", i.ID)
+		}
+	}
+}
+
+// TestOpenAPINamesAllFormats: a media type that a response doesn't list is in its description.
+func TestOpenAPINamesAllFormats(t *testing.T) {
+	for i, o := range describedOperations(t) {
+		formats := slices.Clone(i.Formats)
+		if i.Event != "" {
+			formats = append(formats, "application/x-ndjson")
+		}
+
+		for _, format := range formats {
+			r := o.Responses.Status(200).Value
+			if r.Content[format] == nil && !strings.Contains(*r.Description, format) {
+				t.Errorf("%s: the response %q doesn't name %s", i.ID, *r.Description, format)
+			}
+		}
+	}
+}
+
+// TestOpenAPIFlags: a flag takes booleans, and the strings that programs for earlier releases pass.
+func TestOpenAPIFlags(t *testing.T) {
+	for i, o := range describedOperations(t) {
+		for _, p := range o.Parameters {
+			takes := func(value any) bool { return p.Value.Schema.Value.VisitJSON(value) == nil }
+			isFlag := takes(true) || (takes("true") && !takes("other text"))
+
+			for _, value := range []any{true, false, "", "true", "false"} {
+				if isFlag && !takes(value) {
+					t.Errorf("%s: the flag %s refuses %#v", i.ID, p.Value.Name, value)
+				}
+			}
+		}
+	}
+}
+
+// describedOperations returns the operation of each route, as the served document has it.
+func describedOperations(t *testing.T) map[*spec.Info]*openapi3.Operation {
+	t.Helper()
+	doc, err := openapi3.NewLoader().LoadFromData(openAPI())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	operations := map[*spec.Info]*openapi3.Operation{}
+	for _, i := range spec.All() {
+		operations[i] = doc.Paths.Value(i.Path).GetOperation(i.Method)
+	}
+	return operations
 }

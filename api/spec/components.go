@@ -112,5 +112,32 @@ func sharedSchemas() object {
 		"ErrorCode":      object{"enum": codes},
 		"Conditions":     object{"type": "array", "items": ref("schemas", "Condition")},
 		"Condition":      object{"anyOf": []any{ref("schemas", "Check"), ref("schemas", "Holder"), ref("schemas", "Term")}},
+		"ExportedNode":   object{"oneOf": []any{text, object{"type": "null"}, ref("schemas", "ExportedFields")}},
+		"ExportedFields": exportedFields(),
 	}
+}
+
+// exportedFields returns the schema of an exported node that has more than text. Package treefile
+// writes these fields without a structure.
+func exportedFields() object {
+	number, texts := object{"type": "integer"}, object{"type": "array", "items": text}
+	quota := object{"soft_count": number, "hard_count": number, "soft_bytes": number, "hard_bytes": number}
+
+	return object{"type": "object", "properties": object{
+		"data":          ref("schemas", "MaybeText"),
+		"data_base64":   text,
+		"kind":          ref("schemas", "NodeKind"),
+		"ttl":           ref("schemas", "Duration"),
+		"acl":           texts,
+		"zookeeper":     texts,
+		"quota":         object{"type": "object", "properties": quota},
+		"next_sequence": object{"oneOf": []any{number, text}},
+	}}
+}
+
+// documentSchema describes the OpenAPI document itself. Go clients that were generated from earlier
+// releases have a map for it, which x-go-type keeps.
+var documentSchema = object{
+	"type": "object", "required": []any{"openapi"}, "properties": object{"openapi": text},
+	"additionalProperties": true, "x-go-type": "map[string]any",
 }

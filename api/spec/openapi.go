@@ -90,9 +90,9 @@ func operationOf(i *Info, schemas object) object {
 	}
 	if i.Event != "" {
 		if responses["200"] == nil {
-			responses["200"] = object{"description": "With `hold`, the events.", "content": object{}}
+			responses["200"] = object{"description": "With `hold`, the events."}
 		}
-		responses["200"].(object)["content"].(object)["application/x-ndjson"] = object{}
+		mentionFormats(responses["200"].(object), jsonLines)
 	}
 	o := object{
 		"tags": []any{i.Tag()}, "operationId": i.ID, "summary": i.Summary, "description": i.Detail,
@@ -107,6 +107,7 @@ func operationOf(i *Info, schemas object) object {
 // bodyOf returns the content of the request's body; nil if it has none.
 func bodyOf(i *Info, schemas object) object {
 	if i.Data != "" {
+		// The schema has no type, because a TypeScript client could then send only strings.
 		data := object{"schema": object{"description": Sentence(i.Data)}}
 		return object{string(Raw): data, "*/*": object{}} // the server ignores the content type
 	}
@@ -219,21 +220,61 @@ func separate(alternatives []any, schemas object) {
 }
 
 // responseOf describes a response whose JSON is of the type out.
+//
+// All media types of a result have one type, because generators such as openapi-typescript make a
+// union of them. No field of the JSON would be accessible beside a string, or beside a media type
+// without a schema. So only the description names the alternatives to JSON.
 func responseOf(i *Info, status int, answer string, out reflect.Type, schemas object) object {
 	headers, content := headerRefs(i.Headers.Answer...), object{}
 	if i.Location && status == 201 {
 		headers["Location"] = ref("headers", "Location")
 	}
-	if out != reflect.TypeFor[None]() {
-		content["application/json"] = object{"schema": schemaOf(out, schemas)}
+
+	schema := resultSchema(i, out, schemas)
+	if schema != nil {
+		content["application/json"] = object{"schema": schema}
 	}
+
+	var others []string
 	for _, format := range i.Formats {
-		content[format] = object{}
-		if format == "text/plain" {
+		switch {
+		case schema == nil && format == string(Raw):
+			content[format] = object{"schema": object{"type": "string", "format": "binary"}}
+		case schema == nil:
 			content[format] = object{"schema": text}
+		case format == "application/json" || format == jsonLines:
+			content[format] = object{"schema": schema}
+		default:
+			others = append(others, format)
 		}
 	}
-	return object{"description": answer, "headers": headers, "content": content}
+
+	response := object{"description": answer, "headers": headers, "content": content}
+	mentionFormats(response, others...)
+	return response
+}
+
+const jsonLines = "application/x-ndjson"
+
+// mentionFormats names media types in the description of a response; responseOf has the reason.
+func mentionFormats(response object, formats ...string) {
+	if len(formats) > 0 {
+		response["description"] = fmt.Sprintf("%s If the request selects it, the body is `%s`.",
+			response["description"], strings.Join(formats, "` or `"))
+	}
+}
+
+// resultSchema returns the schema of a response's JSON; nil if the response is never JSON.
+func resultSchema(i *Info, out reflect.Type, schemas object) object {
+	switch {
+	case i.ID == ExportSubtree.ID:
+		return object{"type": "object", "additionalProperties": ref("schemas", "ExportedNode")}
+	case i.ID == ShowOpenAPI.ID:
+		return documentSchema
+	case out == reflect.TypeFor[None]():
+		return nil
+	}
+	return schemaOf(out, schemas)
 }
 
 func headerRefs(keys ...string) object {
@@ -303,7 +344,9 @@ func Sentence(phrase string) string {
 
 func ref(kind, name string) object { return object{"$ref": "#/components/" + kind + "/" + name} }
 
-var flag = ref("schemas", "Flag")
+// flag is the schema of a yes-or-no parameter. Programs with generated clients pass the strings of
+// Flag, so it can't be only a boolean. Without x-go-type, oapi-codegen would replace their type.
+var flag = object{"anyOf": []any{ref("schemas", "Flag"), object{"type": "boolean"}}, "x-go-type": "Flag"}
 
 // shared are the types whose schemas the document has already.
 var shared = map[reflect.Type]string{
