@@ -1,0 +1,246 @@
+// The calls of a client, as requests of the HTTP API. index.d.ts describes them.
+import { ignoring, ours } from "./errors.js";
+import { fences } from "./grant.js";
+import { Holder } from "./holder.js";
+import { PROCESS_NAME } from "./lease.js";
+import { elect, hold, keepRegistered, work } from "./recipes.js";
+import { Settings } from "./settings.js";
+import { Transport } from "./transport.js";
+import { Turns } from "./turns.js";
+import { allow, checkTime, decodeData, demand, encodeData, escapeName } from "./values.js";
+import { escapePath, milliseconds, toBuffer, toJson, url } from "./values.js";
+import { events, liveConfig } from "./watch.js";
+import { DATA_ROUTE, Writer } from "./writer.js";
+
+/** @import { Client as Api, ClientOptions, Grant } from "./index.js" */
+/** @import { Request } from "./transport.js" */
+/** @import { Json } from "./values.js" */
+
+const LOCK_WAIT = 600_000; // the default of max-poll; then a waiter loses its place
+const ITEM_WAIT = 5000;
+const WAITS_BY_DEFAULT = /[?&]since=|^GET \/v1\/watch\/|^POST \/v1\/(elections|barriers)\//;
+const READ = /^(check|get|exists|children|subtree|get_acl|rank|holder|term)$/;
+
+const node = (/** @type {string} */ path) => `/v1/nodes${escapePath(path)}`;
+
+/** @implements {Api} */
+export class Client {
+  #transport;
+  #writer;
+  #turns = new Turns();
+
+  /** @param {ClientOptions} options */
+  constructor(options = {}) {
+    this.#transport = new Transport(new Settings(options));
+    this.#writer = new Writer(this.#transport);
+  }
+
+  /** @type {Api["close"]} */
+  close() {
+    return this.#transport.close();
+  }
+
+  /** @type {Api["get"]} */
+  async get(path) {
+    const found = await this.request("GET", node(path)).catch(ignoring("no_node"));
+    return found && { path, data: decodeData(found).data, etag: found.stat.etag };
+  }
+
+  /** @type {Api["children"]} */
+  async children(path) {
+    const names = [];
+    let page = /** @type {Json} */ ({ next: null });
+    while ("next" in page) {
+      page = await this.request("GET", url(node(path), { children: true, after: page.next }));
+      for (const child of page.children) names.push(child.name);
+    }
+    return names;
+  }
+
+  /** @type {Api["set"]} */
+  async set(path, data, options = {}) {
+    allow(options, "ifMatch", "parents", "fence");
+    const [target, body] = [url(node(path), { parents: options.parents || null }), toBuffer(data)];
+    const { stat } = await this.#send({ method: "PUT", target, body, writes: true }, options);
+    return { path, data: body, etag: stat.etag };
+  }
+
+  /** @type {Api["create"]} */
+  async create(path, data = "", options = {}) {
+    allow(options, "sequence", "parents", "fence");
+    const { sequence, parents, ...guards } = options;
+    const [created] = await this.txn([{ op: "create", path, data, sequence, parents }], guards);
+    return { path: created.path, data: toBuffer(data), etag: created.stat.etag };
+  }
+
+  /** @type {Api["delete"]} */
+  async delete(path, options = {}) {
+    allow(options, "ifMatch", "recursive", "fence");
+    const target = url(node(path), { recursive: options.recursive || null });
+    const deleting = this.#send({ method: "DELETE", target, writes: true }, options);
+    return Boolean(await (options.ifMatch ? deleting : deleting.catch(ignoring("no_node"))));
+  }
+
+  /** @type {Api["txn"]} */
+  async txn(ops, options = {}) {
+    allow(options, "checks", "fence");
+    demand(Array.isArray(ops), "the operations must be an array", ops);
+    const body = toJson({ ops: ops.map(encodeData), checks: options.checks?.map(encodeData) });
+    const writes = ops.some(({ op }) => !READ.test(op));
+    const response = await this.#send({ method: "POST", target: "/v1/txn", body, writes }, options);
+    return response.results.map(decodeData);
+  }
+
+  /** @type {Api["watch"]} */
+  async watch(path, options = {}) {
+    allow(options, "recursive", "signal");
+    const target = url(`/v1/watch${escapePath(path)}`, { recursive: Boolean(options.recursive) });
+    const first = await this.request("GET", url(target, { wait: "0s" }));
+    return events(this.#transport, `the watch of ${path}`, target, first, options.signal);
+  }
+
+  /** @type {Api["lock"]} */
+  async lock(name, use, options = {}) {
+    demand(typeof use === "function", "lock needs a function to run", use);
+    allow(options, "waitMs", "signal");
+    const wait = options.waitMs ?? Infinity;
+    if (wait !== Infinity) checkTime("waitMs", wait, 0);
+
+    const target = url(`/v1/locks/${escapeName(name)}`, { owner: PROCESS_NAME });
+    const request = { method: "POST", target, wait: LOCK_WAIT };
+    const holder = new Holder(this.#transport, `lock ${name}`, request, options.signal);
+    try {
+      return await hold(holder, name, use, wait);
+    } catch (error) {
+      if (ours(error).code === "closed") options.signal?.throwIfAborted();
+      throw error;
+    } finally {
+      await holder.close();
+    }
+  }
+
+  /** @type {Api["elect"]} */
+  async elect(name, lead, options = {}) {
+    demand(typeof lead === "function", "elect needs a function to run", lead);
+    allow(options, "candidate", "value", "signal");
+    const query = { candidate: options.candidate || PROCESS_NAME, value: options.value || null };
+    const target = url(`/v1/elections/${escapeName(name)}`, query);
+    const request = { method: "POST", target, wait: LOCK_WAIT };
+    const holder = new Holder(this.#transport, `election ${name}`, request, options.signal);
+    await elect(holder, name, lead).finally(() => holder.close());
+  }
+
+  /** @type {Api["leader"]} */
+  async leader(name) {
+    const target = `/v1/elections/${escapeName(name)}`;
+    const it = (await this.request("GET", target).catch(ignoring("no_lock")))?.leader;
+    return it ? { candidate: it.candidate, value: it.value ?? "", token: BigInt(it.term) } : null;
+  }
+
+  /** @type {Api["register"]} */
+  async register(service, instance) {
+    allow(instance, "id", "address", "port", "tags", "meta");
+    const { id, ...fields } = instance;
+    demand(id, "an instance needs an id", id);
+    const target = `/v1/services/${escapeName(service)}/instances/${escapeName(id)}`;
+    const request = { method: "PUT", target, body: toJson(fields) };
+    const holder = new Holder(this.#transport, `${id} of service ${service}`, request);
+    try {
+      void keepRegistered(holder, await holder.acquire());
+    } catch (error) {
+      await holder.close();
+      throw error;
+    }
+    return { close: () => holder.close() };
+  }
+
+  /** @type {Api["instances"]} */
+  async instances(service, options = {}) {
+    allow(options, "tags");
+    const target = url(`/v1/services/${escapeName(service)}`, { passing: true, tag: options.tags });
+    const found = /** @type {Json[]} */ ((await this.request("GET", target)).instances);
+    return found.map(({ id, address, port, tags, meta }) => {
+      return { id, address, port, tags: tags ?? [], meta: meta ?? {} };
+    });
+  }
+
+  /** @type {Api["config"]} */
+  async config(app, options = {}) {
+    allow(options, "onChange");
+    const { onChange = () => {} } = options;
+    demand(typeof onChange === "function", "onChange must be a function", onChange);
+    const target = `/v1/config/${escapeName(app)}`;
+    return liveConfig(this.#transport, target, await this.request("GET", target), onChange);
+  }
+
+  /** @type {Api["push"]} */
+  async push(queue, data, options = {}) {
+    allow(options, "fence");
+    const target = `/v1/queues/${escapeName(queue)}/items`;
+    return (await this.request("POST", target, { ...options, body: toBuffer(data) })).id;
+  }
+
+  /** @type {Api["work"]} */
+  async work(queue, job, options = {}) {
+    demand(typeof job === "function", "work needs a function to run", job);
+    allow(options, "signal");
+    const target = `/v1/queues/${escapeName(queue)}/receive`;
+    const request = { method: "POST", target, wait: ITEM_WAIT };
+    const holder = new Holder(this.#transport, `queue ${queue}`, request, options.signal);
+    await work(holder, this.#writer, job)
+      .catch(ignoring("closed"))
+      .finally(() => holder.close());
+  }
+
+  /** @type {Api["request"]} */
+  async request(method, path, options = {}) {
+    allow(options, "query", "body", "headers", "fence");
+    demand(/^\/[!-~]*$/.test(path), "a path must begin with a slash, and be percent-encoded", path);
+    const { query = {}, body, headers = {} } = options;
+    /** @type {Request} */
+    const request = { method: method.toUpperCase(), target: url(path, query) };
+    const lowered = Object.entries(headers).map(([name, value]) => [name.toLowerCase(), value]);
+    request.headers = Object.fromEntries(lowered);
+    request.writes = !["GET", "HEAD"].includes(request.method);
+    if (typeof body === "string" || ArrayBuffer.isView(body)) request.body = toBuffer(body);
+    else if (body !== undefined && body !== null) request.body = toJson(body);
+
+    const wait = /[?&]wait=([^&]*)/.exec(request.target);
+    if (wait) request.wait = milliseconds(wait[1]);
+    else if (WAITS_BY_DEFAULT.test(`${request.method} ${request.target}`)) request.wait = 30_000;
+    return this.#send(request, options);
+  }
+
+  /**
+   * A guard that is present but undefined usually comes from a variable that was never set.
+   * @param {Request} request @param {{ fence?: Grant, ifMatch?: string }} guards
+   */
+  async #send(request, guards) {
+    const { fence, ifMatch } = guards;
+    const headers = (request.headers ??= {});
+    const held = fence && fences.get(fence);
+    if ("ifMatch" in guards) {
+      demand(typeof ifMatch === "string" && ifMatch, "ifMatch must be the etag of a node", ifMatch);
+      headers["if-match"] = `"${ifMatch}"`;
+    }
+    if ("fence" in guards) {
+      demand(held, "fence must be the grant of a lock or an election", fence);
+      held.grant.check();
+      headers["coord-fencing-token"] = held.fence;
+    }
+
+    const { root, settings } = this.#transport;
+    const needsKey = request.writes && !("idempotency-key" in headers);
+    const keyed = needsKey && DATA_ROUTE.test(request.target);
+    /** @param {number} [end] */
+    const call = (end) =>
+      keyed ? this.#writer.write(request, end) : this.#transport.call(root, request, end);
+    try {
+      return await (request.wait ? call() : this.#turns.run(settings.timeout, call));
+    } catch (error) {
+      if (!held || ours(error).code !== "stale_token") throw error;
+      held.lose("stale_token", ours(error).message);
+      throw held.signal.reason;
+    }
+  }
+}

@@ -1,0 +1,44 @@
+// The errors, and what the retries must know about them.
+
+export class CoordError extends Error {
+  /** @param {string} code @param {string} detail */
+  constructor(code, detail, hint = "") {
+    super(`${code}: ${detail}`);
+    this.name = new.target.name;
+    this.code = code;
+    this.hint = hint;
+  }
+}
+
+export class OutcomeUnknownError extends CoordError {}
+
+export class GrantLostError extends CoordError {}
+
+/** Errors after which another member, or a later attempt, may succeed. @type {WeakSet<Error>} */
+export const temporary = new WeakSet();
+
+/** The outcome of one attempt, as in a problem document. @type {WeakMap<Error, string>} */
+export const outcomes = new WeakMap();
+
+/** @param {string} detail */
+export function unreachable(detail, sent = false) {
+  const hint = "Check the endpoints and TLS with `coord status`.";
+  const error = new CoordError("unreachable", detail, hint);
+  temporary.add(error);
+  outcomes.set(error, sent ? "unknown" : "refused");
+  return error;
+}
+
+/** Returns a caught error if it is coord's, and throws any other. @param {unknown} error */
+export function ours(error) {
+  if (error instanceof CoordError) return error;
+  throw error;
+}
+
+/** Returns a handler that turns the errors with these codes into null. @param {string[]} codes */
+export function ignoring(...codes) {
+  return (/** @type {unknown} */ error) => {
+    if (codes.includes(ours(error).code)) return null;
+    throw error;
+  };
+}

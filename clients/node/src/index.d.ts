@@ -1,0 +1,175 @@
+/// <reference types="node" />
+import type { SecureContextOptions } from "node:tls";
+
+/** A client of coord. It connects when it is first used. `coord manual node` shows its guide. */
+export class Client {
+  constructor(options?: ClientOptions);
+
+  /** Tells all holders to stop, waits up to 250 ms for them, and releases everything. */
+  close(): Promise<void>;
+
+  /** Reads a node, or returns null if it doesn't exist. */
+  get(path: string): Promise<Node | null>;
+
+  /** Lists the names of a node's children, in byte order. */
+  children(path: string): Promise<string[]>;
+
+  /** Sets a node's data. Without `ifMatch`, it creates a missing node. */
+  set(
+    path: string,
+    data: Data,
+    options?: { ifMatch?: string; parents?: boolean; fence?: Grant },
+  ): Promise<Node>;
+
+  /** Creates a node, or throws node_exists. `sequence` appends the next number to the path. */
+  create(
+    path: string,
+    data?: Data,
+    options?: { sequence?: boolean; parents?: boolean; fence?: Grant },
+  ): Promise<Node>;
+
+  /** Deletes a node, and returns whether it existed. With `ifMatch`, it must exist. */
+  delete(
+    path: string,
+    options?: { ifMatch?: string; recursive?: boolean; fence?: Grant },
+  ): Promise<boolean>;
+
+  /** Executes all operations or none. They are those of the HTTP API, with Buffers as data. */
+  txn(ops: Json[], options?: { checks?: Json[]; fence?: Grant }): Promise<Json[]>;
+
+  /** Returns every later change, once and in order, until `signal` or the client ends it. */
+  watch(
+    path: string,
+    options?: { recursive?: boolean; signal?: AbortSignal },
+  ): Promise<AsyncIterableIterator<Event>>;
+
+  /**
+   * Holds a lock while `use` runs, and throws GrantLostError if the lock was lost. After `waitMs`
+   * without the lock, it throws lock_held. Locks aren't reentrant.
+   */
+  lock<T>(
+    name: string,
+    use: (grant: Grant) => T | PromiseLike<T>,
+    options?: { waitMs?: number; signal?: AbortSignal },
+  ): Promise<T>;
+
+  /** Calls `lead` in each term, until it returns as the leader, or `signal` or the client ends. */
+  elect(
+    name: string,
+    lead: (grant: Grant) => unknown,
+    options?: { candidate?: string; value?: string; signal?: AbortSignal },
+  ): Promise<void>;
+
+  /** Returns the leader of an election, if there is one. */
+  leader(name: string): Promise<Leader | null>;
+
+  /** Registers an instance, and again after each loss. While the id is taken, it waits. */
+  register(
+    service: string,
+    instance: Pick<Instance, "id" | "address" | "port"> & Partial<Instance>,
+  ): Promise<Registration>;
+
+  /** Lists the passing instances that have all the tags. */
+  instances(service: string, options?: { tags?: string[] }): Promise<Instance[]>;
+
+  /** Reads a configuration, and follows it. */
+  config(app: string, options?: { onChange?(values: Config["values"]): unknown }): Promise<Config>;
+
+  /** Adds an item to a queue, and returns its id. */
+  push(queue: string, data: Data, options?: { fence?: Grant }): Promise<string>;
+
+  /** Calls `job` for each item until `signal` or the client ends. An error fails the attempt. */
+  work(
+    queue: string,
+    job: (item: Item) => unknown,
+    options?: { signal?: AbortSignal },
+  ): Promise<void>;
+
+  /** Calls any route, by its percent-encoded path. Returns parsed JSON, a Buffer or null. */
+  request(
+    method: string,
+    path: string,
+    options?: { query?: Json; body?: Data | Json; headers?: Record<string, string>; fence?: Grant },
+  ): Promise<any>;
+}
+
+/** Endpoints, token and TLS default to the variables of the command. */
+export interface ClientOptions {
+  endpoints?: string | string[];
+  token?: string;
+  tls?: SecureContextOptions;
+  /** The limit for a call with all its retries; 10,000 by default. */
+  timeoutMs?: number;
+  /** How long grants outlive a crashed program; 15,000 by default. */
+  sessionTtlMs?: number;
+  /** Gets the failures that no caller can get; console.warn by default. */
+  onWarning?: (message: string) => void;
+}
+
+interface Held {
+  /** The fencing token. Each later holder has a higher one. */
+  readonly token: bigint;
+  /** Is aborted when the work must stop. */
+  readonly signal: AbortSignal;
+  /** Throws GrantLostError if the work must stop, even after a blocked event loop. */
+  check(): void;
+}
+
+/** A lock, or a leader's term. Pass it to writes as `fence`. */
+export interface Grant extends Held {
+  /** Keeps an Item from passing as a fence. */
+  readonly attempts?: never;
+}
+
+/** An item of a queue. `attempts` counts its deliveries, including this one. */
+export interface Item extends Held {
+  readonly id: string;
+  readonly data: Buffer;
+  readonly attempts: number;
+}
+
+/** A node. Pass `etag` as `ifMatch` to write only if the node hasn't changed. */
+export type Node = { path: string; data: Buffer; etag: string };
+
+/** A change. `data` is null if the node is deleted, or has already changed again. */
+export type Event = { type: string; path: string; data: Buffer | null; zxid: bigint };
+
+export type Leader = { candidate: string; value: string; token: bigint };
+
+export interface Instance {
+  id: string;
+  address: string;
+  port: number;
+  tags: string[];
+  meta: Record<string, string>;
+}
+
+export interface Registration {
+  close(): Promise<void>;
+}
+
+export interface Config {
+  /** The newest version. An object that you have got never changes. */
+  readonly values: Readonly<Record<string, string>>;
+  /** Why the values may be out of date. */
+  readonly error: CoordError | null;
+  close(): Promise<void>;
+}
+
+/** A failed call. Programs compare `code`, and `hint` tells people what to do. */
+export class CoordError extends Error {
+  constructor(code: string, detail: string, hint?: string);
+  readonly code: string;
+  readonly hint: string;
+}
+
+/** The write may have taken effect, or may still do so. */
+export class OutcomeUnknownError extends CoordError {}
+
+/** The lock, term or item has ended, or may be about to. Stop the work that needs it. */
+export class GrantLostError extends CoordError {}
+
+type Data = string | Uint8Array;
+type Json = Record<string, any>;
+
+export {}; // or all names of this file would be exported

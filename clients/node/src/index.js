@@ -1,0 +1,2 @@
+export { Client } from "./client.js";
+export { CoordError, GrantLostError, OutcomeUnknownError } from "./errors.js";

@@ -1,0 +1,107 @@
+// Endpoints, credentials and TLS, from options or from the variables of the command.
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { homedir } from "node:os";
+import { resolve } from "node:path";
+import { createSecureContext } from "node:tls";
+import { allow, checkTime, demand } from "./values.js";
+
+const ENDPOINT = /^(https?):\/\/(?:([\w.-]+)|\[([\da-f:.]+)\])(?::(\d+))?((?:\/[\w.~%@+=-]+)*)$/i;
+const TOKEN = /^coord-[\w-]{43}$/;
+
+/** Files are read again when they are replaced, because a client outlives its credentials. */
+export class Settings {
+  /** @param {import("./index.js").ClientOptions} options */
+  constructor(options) {
+    allow(options, "endpoints", "token", "tls", "timeoutMs", "sessionTtlMs", "onWarning");
+    const { timeoutMs = 10_000, sessionTtlMs = 15_000, onWarning = console.warn } = options;
+    checkTime("timeoutMs", timeoutMs, 100);
+    checkTime("sessionTtlMs", sessionTtlMs, 1000);
+    demand(typeof onWarning === "function", "onWarning must be a function", onWarning);
+    this.timeout = timeoutMs;
+    this.sessionTtl = sessionTtlMs;
+    this.warn = (/** @type {string} */ message) => onWarning(`coord: ${message}`);
+
+    const token = options.token || process.env.COORD_TOKEN?.trim();
+    this.tokenFile = token ? "" : pathIn("COORD_TOKEN_FILE");
+    this.authorization = token ? bearer(token, "the token") : this.#readToken();
+
+    this.context = options.tls && createSecureContext(options.tls);
+    this.tlsFiles = options.tls ? [] : tlsFiles();
+    this.tlsTimes = "";
+
+    const listed = String(options.endpoints ?? "") || process.env.COORD_ENDPOINTS;
+    const scheme = options.tls || this.tlsFiles.some(Boolean) ? "https" : "http";
+    this.endpoints = (listed?.match(/[^,\s]+/g) ?? ["127.0.0.1"]).map((e) => endpoint(e, scheme));
+    if (this.endpoints.some((e) => e.secure)) this.tls();
+  }
+
+  reloadToken() {
+    try {
+      this.authorization = this.#readToken() || this.authorization;
+    } catch (error) {
+      this.warn(`couldn't read the token again: ${error}`);
+    }
+    return this.authorization;
+  }
+
+  #readToken() {
+    if (!this.tokenFile) return "";
+    const data = readFileSync(this.tokenFile);
+    const encoding = { 0xff: "utf-16le", 0xfe: "utf-16be" }[data[0]];
+    return bearer(new TextDecoder(encoding).decode(data), `the token in ${this.tokenFile}`);
+  }
+
+  tls() {
+    const files = this.tlsFiles.filter(Boolean);
+    try {
+      const times = files.map((file) => statSync(file).mtimeMs).join();
+      if (!this.context || times !== this.tlsTimes) {
+        const [ca, cert, key] = this.tlsFiles.map((f) => (f ? readFileSync(f) : undefined));
+        if (ca && !ca.includes("CERTIFICATE-----")) throw new Error("the CA isn't in PEM format");
+        this.context = createSecureContext({ ca, cert, key: key ?? cert });
+        this.tlsTimes = times;
+      }
+    } catch (error) {
+      const problem = `couldn't use ${files.join(", ")} for TLS: ${error}`;
+      if (!this.context) throw new Error(problem, { cause: error });
+      this.warn(`${problem}; the previous files stay in use`);
+    }
+    return this.context;
+  }
+}
+
+/** @param {string} variable */
+function pathIn(variable) {
+  const path = process.env[variable]?.trim() ?? "";
+  if (TOKEN.test(path)) throw new TypeError(`${variable} must name a file; use COORD_TOKEN`);
+  return path && resolve(path.replace(/^~(?=\/)/, homedir));
+}
+
+/** @param {string} token @param {string} source */
+function bearer(token, source) {
+  if (TOKEN.test(token.trim())) return `Bearer ${token.trim()}`;
+  throw new TypeError(`${source} must be "coord-" and 43 more characters`);
+}
+
+function tlsFiles() {
+  let [ca, cert, key] = ["COORD_CACERT", "COORD_CERT", "COORD_CERT_KEY"].map(pathIn);
+  const directory = pathIn("COORD_TLS_DIR");
+  if (directory) ca ||= `${directory}/ca.crt`;
+  if (directory && !cert && existsSync(`${directory}/tls.crt`)) {
+    cert = `${directory}/tls.crt`;
+    key ||= `${directory}/tls.key`;
+  }
+  return [ca, cert, key];
+}
+
+/** @param {string} text @param {string} usualScheme */
+function endpoint(text, usualScheme) {
+  const whole = (text.includes("://") ? text : `${usualScheme}://${text}`).replace(/\/+$/, "");
+  const [, scheme, name, ipv6, port = "7070", prefix] = ENDPOINT.exec(whole) ?? [];
+  // With the prefix /v1/nodes/a, a write to /b would go to the node /a/v1/nodes/b.
+  const valid = scheme && Number(port) < 65536 && !/\/(v1|ui)(\/|$)/.test(prefix);
+  const rule = "an endpoint must be http[s]://HOST:PORT[/PREFIX], without /v1";
+  demand(valid, rule, text.replace(/.*@|\?.*/g, "..."));
+
+  return { whole, secure: scheme.toLowerCase() === "https", host: name ?? ipv6, port, prefix };
+}

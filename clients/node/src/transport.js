@@ -1,0 +1,183 @@
+// Requests over HTTP: connections, the change of members, and retries.
+import http from "node:http";
+import https from "node:https";
+import tls from "node:tls";
+import { CoordError, OutcomeUnknownError, ours } from "./errors.js";
+import { outcomes, temporary, unreachable } from "./errors.js";
+import { Scope, now } from "./scope.js";
+
+export const PATIENCE = 2000; // of silence; a frozen member accepts connections and never responds
+const SLOWEST_UPLOAD = 100; // bytes a millisecond
+const POOL = { keepAlive: true, timeout: 30_000 }; // a NAT may have forgotten an older connection
+
+/**
+ * @typedef {object} Request
+ * @property {string} method
+ * @property {string} target
+ * @property {Buffer} [body]
+ * @property {Record<string, string>} [headers]
+ * @property {number} [wait] milliseconds for which the member may hold back its response
+ * @property {boolean} [writes] it matters whether, and how often, it takes effect
+ */
+
+export class Transport {
+  root = new Scope();
+  member = 0; // index of the endpoint in use
+  reached = false; // some member has responded, so the settings are right
+  #plain = new http.Agent(POOL);
+  #secure = new https.Agent(POOL);
+
+  /** @param {import("./settings.js").Settings} settings */
+  constructor(settings) {
+    this.settings = settings;
+    Object.assign(this.#secure, {
+      createConnection: (/** @type {tls.ConnectionOptions} */ options) =>
+        tls.connect({ ...options, secureContext: settings.tls() }).setNoDelay(),
+    });
+  }
+
+  /** Tries the members in turn until `end`. @param {Scope} scope @param {Request} request */
+  async call(scope, request, end = now() + this.settings.timeout) {
+    const repeatable = !request.writes || request.headers?.["idempotency-key"];
+    let [inDoubt, patience] = [false, PATIENCE];
+    let error;
+
+    for (let attempts = 1; ; attempts++) {
+      const sent = now();
+      const left = Math.max(end - sent, 100);
+      try {
+        return await this.send(scope, request, repeatable ? Math.min(patience, left) : left);
+      } catch (failure) {
+        error = ours(failure);
+      }
+
+      if (attempts === 1) end += Math.min(request.wait ?? 0, now() - sent);
+      if (now() - sent > 0.9 * patience) patience *= 1.5; // all members may be that slow
+      inDoubt ||= outcomes.get(error) === "unknown";
+      const rounds = attempts / this.settings.endpoints.length;
+      const pause = rounds % 1 ? 0 : Math.min(50 * rounds, 500) * (1 + Math.random());
+      if (!temporary.has(error) || now() + pause >= end || (inDoubt && !repeatable)) break;
+      await scope.sleep(pause);
+    }
+
+    // A refusal says nothing of earlier attempts, and a lease takes its keys with it.
+    const settled = outcomes.get(error) === "decided" && error.code !== "session_expired";
+    if (request.writes && inDoubt && !settled) {
+      const detail = `${request.method} ${request.target} may have taken effect: ${error.message}`;
+      const hint = "Repeat it only if it may take effect twice, or has a condition.";
+      error = new OutcomeUnknownError("outcome_unknown", detail, hint);
+      temporary.add(error);
+    }
+    throw error;
+  }
+
+  /**
+   * Makes one attempt. After a temporary failure, the next member is used.
+   * @param {Scope} scope @param {Request} request @param {number} patience @returns {Promise<any>}
+   */
+  async send(scope, request, patience, member = this.member) {
+    scope.check();
+    const { authorization, endpoints } = this.settings;
+    try {
+      const [response, body] = await this.#exchange(scope, request, patience, member);
+      return this.#parse(endpoints[member].whole, response, body);
+    } catch (failure) {
+      const error = ours(failure);
+      if (error.code === "unauthenticated" && this.settings.reloadToken() !== authorization) {
+        return this.send(scope, request, patience, member);
+      }
+      if (temporary.has(error) && this.member === member && !scope.cancelled) {
+        this.member = (member + 1) % endpoints.length;
+      }
+      throw error;
+    }
+  }
+
+  /**
+   * @param {Scope} scope @param {Request} request @param {number} patience @param {number} member
+   * @returns {Promise<[http.IncomingMessage, Buffer]>}
+   */
+  #exchange(scope, { method, target, body, wait = 0, ...request }, patience, member) {
+    const { whole, secure, host, port, prefix } = this.settings.endpoints[member];
+    const [path] = target.split("?");
+    const headers = { ...request.headers };
+    if (this.settings.authorization) headers.authorization ??= this.settings.authorization;
+    if (body) headers["content-length"] = String(body.length);
+    // Unlike ?wait, a preference isn't refused above the member's max-poll.
+    if (wait) headers.prefer ??= `wait=${Math.floor(wait / 1000)}`;
+    // Without this header, a proxy that decodes URLs could change a name.
+    if (/%|\/\/|\/\./.test(path)) headers["x-coord-path"] = path;
+
+    return new Promise((resolve, reject) => {
+      const agent = secure ? this.#secure : this.#plain;
+      const options = { agent, host, port, method, headers, path: prefix + target };
+      const outgoing = (secure ? https : http).request(options);
+      let sent = false;
+      const fail = (/** @type {NodeJS.ErrnoException} */ error) =>
+        reject(unreachable(`${whole}: ${error.message || error.code}`, sent));
+
+      // After a blocked event loop, timers run before the responses that have come meanwhile.
+      const abort = () => outgoing.destroy(new Error("no response in time"));
+      const expire = () => setImmediate(abort);
+      let timer = setTimeout(expire, Math.min(patience, this.settings.timeout / 2));
+      const connected = () => {
+        sent = true;
+        clearTimeout(timer);
+        timer = setTimeout(expire, patience + wait + (body?.length ?? 0) / SLOWEST_UPLOAD);
+      };
+
+      scope.onCancel.add(abort);
+      outgoing.on("error", fail).on("close", () => {
+        clearTimeout(timer);
+        scope.onCancel.delete(abort);
+      });
+      outgoing.on("socket", (socket) => {
+        if (socket.connecting) socket.once(secure ? "secureConnect" : "connect", connected);
+        else connected();
+      });
+      outgoing.on("response", (response) => {
+        const chunks = /** @type {Buffer[]} */ ([]);
+        response.on("error", fail).on("end", () => resolve([response, Buffer.concat(chunks)]));
+        response.on("data", (chunk) => {
+          chunks.push(chunk);
+          timer.refresh();
+        });
+      });
+      outgoing.end(body);
+    });
+  }
+
+  /** @param {string} endpoint @param {http.IncomingMessage} response @param {Buffer} body */
+  #parse(endpoint, { headers, statusCode: status = 0, statusMessage }, body) {
+    const fromMember = "coord-max-state-version" in headers;
+    this.reached ||= fromMember;
+    let result = /** @type {any} */ (body.length ? body : null);
+    try {
+      if (result && /[/+]json/.test(headers["content-type"] ?? "")) result = JSON.parse(`${body}`);
+    } catch {
+      throw unreachable(`${endpoint} responded with ${status} and broken JSON`, true);
+    }
+    if (fromMember && status < 400) return result;
+
+    let error;
+    if (result?.code && result.outcome) {
+      error = new CoordError(result.code, result.detail, result.hint);
+      outcomes.set(error, result.outcome);
+    } else {
+      const text = JSON.stringify(body.toString("utf8", 0, 80));
+      const detail = `${endpoint} responded with ${status} ${statusMessage}: ${text}`;
+      error = unreachable(detail, status < 300 || status >= 500);
+    }
+    if ([408, 429, 500, 502, 503, 504].includes(status)) temporary.add(error);
+    else temporary.delete(error);
+    throw error;
+  }
+
+  async close() {
+    await this.root.close();
+    for (const agent of [this.#plain, this.#secure]) {
+      agent.maxFreeSockets = 0; // for the writes that are still in progress
+      for (const socket of Object.values(agent.freeSockets).flat()) socket?.destroy();
+    }
+  }
+}

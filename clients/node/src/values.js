@@ -1,0 +1,86 @@
+// Checks of arguments, and how values are written in URLs and JSON.
+import { inspect } from "node:util";
+
+/** @typedef {Record<string, any>} Json */
+
+/** @param {unknown} valid @param {string} rule @param {unknown} value @returns {asserts valid} */
+export function demand(valid, rule, value) {
+  if (!valid) throw new TypeError(`${rule}, not ${inspect(value, { depth: 0 })}`);
+}
+
+/** A misspelt guard would protect nothing. @param {object} options @param {string[]} names */
+export function allow(options, ...names) {
+  demand(options && typeof options === "object", "the options must be an object", options);
+  for (const name of Object.keys(options)) {
+    demand(names.includes(name), `the options are ${names.join(", ")}`, name);
+  }
+}
+
+/** @param {string} name @param {number} value @param {number} least */
+export function checkTime(name, value, least) {
+  const valid = typeof value === "number" && value >= least && value <= 1e9; // timers overflow
+  demand(valid, `${name} must be ${least} to 1e9 milliseconds`, value);
+}
+
+/** Copies the data, so that a retry sends the same. @param {unknown} data */
+export function toBuffer(data) {
+  if (typeof data === "string") return Buffer.from(data);
+  demand(ArrayBuffer.isView(data), "data must be a string or a Buffer", data);
+  return Buffer.from(new Uint8Array(data.buffer, data.byteOffset, data.byteLength));
+}
+
+/** @param {Json} value */
+export const toJson = (value) =>
+  Buffer.from(JSON.stringify(value, (_, v) => (typeof v === "bigint" ? String(v) : v)));
+
+/** @param {Json} operation @returns {Json} */
+export function encodeData(operation) {
+  const { data, ...fields } = operation;
+  demand(!("if_match" in fields) || fields.if_match, "if_match must be an etag", fields.if_match);
+  if ("data" in operation) fields.data_base64 = toBuffer(data).toString("base64");
+  return fields;
+}
+
+/** Turns the data of a response, and of the nodes in it, into Buffers. @param {Json} fields */
+export function decodeData(fields) {
+  if ("data_base64" in fields) fields.data = Buffer.from(fields.data_base64, "base64");
+  else if ("data" in fields) fields.data = Buffer.from(fields.data ?? "");
+  delete fields.data_base64;
+
+  for (const node of fields.children ?? fields.nodes ?? []) decodeData(node);
+  return fields;
+}
+
+/** @param {string} path */
+export function escapePath(path) {
+  demand(typeof path === "string" && path[0] === "/", "a path must begin with a slash", path);
+  return path.split("/").map(encodeURIComponent).join("/");
+}
+
+/** @param {string} name */
+export function escapeName(name) {
+  demand(typeof name === "string" && name, "a name must be a string that isn't empty", name);
+  return encodeURIComponent(name);
+}
+
+/**
+ * Adds parameters. true is a flag without a value, an array repeats, and null is left out.
+ * @param {string} path @param {Json} query
+ */
+export function url(path, query) {
+  for (const [name, values] of Object.entries(query)) {
+    for (const value of [values ?? []].flat()) {
+      path += (path.includes("?") ? "&" : "?") + encodeURIComponent(name);
+      if (value !== true) path += `=${encodeURIComponent(value)}`;
+    }
+  }
+  return path;
+}
+
+/** Converts a duration such as 1m30s. @param {string} duration */
+export function milliseconds(duration) {
+  /** @type {Record<string, number>} */
+  const units = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
+  const parts = [...duration.matchAll(/([\d.]+)(ms|[hms])/g)];
+  return parts.reduce((sum, [, number, unit]) => sum + Number(number) * units[unit], 0);
+}

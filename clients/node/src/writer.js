@@ -1,0 +1,98 @@
+// Writes that take effect once.
+//
+// An account may send only 28 idempotency keys a second, because each stays for an hour. The keys
+// of a lease end with it, so writes go into a lease that holds nothing else, and is soon replaced.
+import { randomUUID } from "node:crypto";
+import { ignoring, ours } from "./errors.js";
+import { Lease } from "./lease.js";
+import { Scope, now } from "./scope.js";
+
+/** @import { Request, Transport } from "./transport.js" */
+
+const LEASE_MS = 60_000;
+const LEASE_KEYS = 10_000;
+const KEYS_END_WITH_LEASE = 8; // the state version; before it, these leases would fill the cluster
+
+/** The routes that take a key, and mean the same in any session. */
+export const DATA_ROUTE = /^\/v1\/(nodes|txn|counters|config|queues\/[^/?]+\/(items|failed))\b/;
+
+export class Writer {
+  #scope = new Scope(); // never cancelled: that would make the outcome of a write unknown
+  /** @type {Lease | undefined} */
+  #lease;
+  /** @type {Promise<void> | undefined} */
+  #opening;
+  #keys = 0;
+  #nextVersionCheck = 0;
+
+  /** @param {Transport} transport */
+  constructor(transport) {
+    this.transport = transport;
+  }
+
+  /** @param {Request} request @returns {Promise<any>} */
+  async write(request, end = now() + this.transport.settings.timeout, again = true) {
+    this.transport.root.check();
+    const lease = needsOwnSession(request) ? undefined : await this.#enter(end);
+    try {
+      const headers = { ...request.headers, ...lease?.headers, "idempotency-key": randomUUID() };
+      return await this.transport.call(this.#scope, { ...request, headers, writes: true }, end);
+    } catch (error) {
+      // No attempt is in doubt here. In a replaced cluster, the lease's secret is wrong.
+      const ended = ["session_expired", "no_session", "unauthenticated"].includes(ours(error).code);
+      if (!(lease && ended && again)) throw error;
+      void lease.close();
+    } finally {
+      lease?.leave();
+    }
+
+    return this.write(request, undefined, false);
+  }
+
+  /** @param {number} end */
+  async #enter(end) {
+    while (!this.#lease || this.#lease.cancelled || this.#opening) {
+      if (now() < this.#nextVersionCheck) return undefined;
+      this.#opening ??= this.#open(end).finally(() => (this.#opening = undefined));
+      await this.#opening;
+    }
+
+    this.#lease.users++;
+    if (++this.#keys >= LEASE_KEYS) void this.#lease.close();
+    return this.#lease;
+  }
+
+  /** @param {number} end */
+  async #open(end) {
+    const { root, settings } = this.transport;
+    if (!this.#lease) {
+      // A caller without an account may be allowed to write, but not to read the status.
+      const status = await this.transport
+        .call(root, { method: "GET", target: "/v1/cluster" }, end)
+        .catch(ignoring("denied", "unauthenticated"));
+      if (!status || status.state_level < KEYS_END_WITH_LEASE) {
+        this.#nextVersionCheck = now() + 10_000;
+        return;
+      }
+    }
+
+    // It needs no keep-alives, because its ttl outlasts the last retry of its last write.
+    const lease = new Lease(this.transport, root, settings.timeout);
+    try {
+      await lease.open(LEASE_MS + 6 * settings.timeout, end);
+    } catch (error) {
+      await lease.close();
+      throw error;
+    }
+    const timer = setTimeout(() => lease.close(), Math.min(LEASE_MS, lease.ttl / 2)).unref();
+    lease.onCancel.add(() => clearTimeout(timer));
+    this.#lease = lease;
+    this.#keys = 0;
+  }
+}
+
+/** An ephemeral node would silently end with the lease of the keys. @param {Request} request */
+function needsOwnSession({ target, headers, body }) {
+  if (headers?.["coord-session"] || /[?&]ephemeral\b/.test(target)) return true;
+  return target === "/v1/txn" && body?.includes('"ephemeral"');
+}

@@ -1,0 +1,285 @@
+"""The calls of a client, as requests of the HTTP API."""
+
+from __future__ import annotations
+
+import json
+import math
+import re
+import ssl
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import AbstractContextManager
+from functools import partial
+from typing import Any
+
+from . import _recipes
+from ._errors import CoordError
+from ._grant import Grant, Held, Item
+from ._holder import Holder
+from ._lease import process_name
+from ._recipes import Registration, synchronous
+from ._scope import Closing
+from ._settings import Settings
+from ._transport import Request, Transport
+from ._values import (
+    Instance,
+    Json,
+    Leader,
+    Node,
+    decode_data,
+    encode_data,
+    escape_name,
+    escape_path,
+    seconds,
+    to_bytes,
+    url,
+)
+from ._watch import Config, OnChange, Watch
+from ._writer import DATA_ROUTE, Writer
+
+# The default of a guard isn't None, because None usually comes from a variable that was never set.
+UNGUARDED: Any = ...
+LOCK_WAIT = 600  # seconds, the default of max-poll; then a waiter loses its place
+ITEM_WAIT = 5
+WAITS_BY_DEFAULT = re.compile(r"[?&]since=|^GET /v1/watch/|^POST /v1/(elections|barriers)/")
+READS = ("check", "get", "exists", "children", "subtree", "get_acl", "rank", "holder", "term")
+
+
+class Client(Closing):
+    """A client that threads can share. It connects when it is first used.
+
+    Endpoints, token and TLS default to the variables of the command. `timeout` limits the seconds
+    of a call with all its retries. `session_ttl` says how long grants outlive a crashed program.
+    """
+
+    def __init__(
+        self,
+        endpoints: str | Sequence[str] | None = None,
+        *,
+        token: str | None = None,
+        tls: ssl.SSLContext | None = None,
+        timeout: float = 10,
+        session_ttl: float = 15,
+    ) -> None:
+        _check_seconds("timeout", timeout, 0.1)
+        _check_seconds("session_ttl", session_ttl, 1)
+        self._transport = Transport(Settings(endpoints, token, tls), timeout, session_ttl)
+        self._scope = self._transport.root
+        self._writer = Writer(self._transport)
+
+    def close(self) -> None:
+        """Tells all holders to stop, waits up to 0.25 s for them, and releases everything."""
+        self._transport.close()
+
+    def get(self, path: str) -> Node | None:
+        """Reads a node, or returns None if it doesn't exist."""
+        node = self._find(_node(path), "no_node")
+        return Node(path, decode_data(node)["data"], node["stat"]["etag"]) if node else None
+
+    def children(self, path: str) -> list[str]:
+        """Lists the names of a node's children, in byte order."""
+        names: list[str] = []
+        page: Json = {"next": None}
+        while "next" in page:
+            page = self.request("GET", url(_node(path), children=True, after=page["next"]))
+            names += (child["name"] for child in page["children"])
+        return names
+
+    def set(
+        self,
+        path: str,
+        data: bytes | str,
+        *,
+        if_match: str = UNGUARDED,
+        parents: bool = False,
+        fence: Grant = UNGUARDED,
+    ) -> Node:
+        """Sets a node's data. Without `if_match`, it creates a missing node."""
+        target, data = url(_node(path), parents=parents or None), to_bytes(data)
+        node = self.request("PUT", target, body=data, headers=_condition(if_match), fence=fence)
+        return Node(path, data, node["stat"]["etag"])
+
+    def create(
+        self,
+        path: str,
+        data: bytes | str = b"",
+        *,
+        sequence: bool = False,
+        parents: bool = False,
+        fence: Grant = UNGUARDED,
+    ) -> Node:
+        """Creates a node, or raises node_exists. `sequence` appends the next number to the path."""
+        create = {"op": "create", "path": path, "sequence": sequence, "parents": parents}
+        [created] = self.txn([{**create, "data": data}], fence=fence)
+        return Node(created["path"], to_bytes(data), created["stat"]["etag"])
+
+    def delete(
+        self,
+        path: str,
+        *,
+        if_match: str = UNGUARDED,
+        recursive: bool = False,
+        fence: Grant = UNGUARDED,
+    ) -> bool:
+        """Deletes a node, and returns whether it existed. With `if_match`, it must exist."""
+        target = url(_node(path), recursive=recursive or None)
+        try:
+            self.request("DELETE", target, headers=_condition(if_match), fence=fence)
+        except CoordError as error:
+            if error.code != "no_node" or if_match is not UNGUARDED:
+                raise
+            return False
+        return True
+
+    def txn(
+        self,
+        ops: Iterable[Mapping[str, Any]],
+        *,
+        checks: Iterable[Mapping[str, Any]] = (),
+        fence: Grant = UNGUARDED,
+    ) -> list[Json]:
+        """Executes all operations or none. They are those of the HTTP API, with bytes as data."""
+        body = {"ops": list(map(encode_data, ops)), "checks": list(map(encode_data, checks))}
+        writes = any(op.get("op") not in READS for op in body["ops"])
+        request = Request("POST", "/v1/txn", json.dumps(body).encode(), writes=writes)
+        return list(map(decode_data, self._send(request, fence)["results"]))
+
+    def watch(self, path: str, *, recursive: bool = False) -> Watch:
+        """Returns every change after this call, once and in order."""
+        return Watch(self._transport, path, recursive)
+
+    def lock(self, name: str, *, wait: float | None = None) -> AbstractContextManager[Grant]:
+        """Holds a lock during a `with` block, which raises GrantLostError if the lock was lost.
+
+        After `wait` seconds without the lock, it raises lock_held. Locks aren't reentrant.
+        """
+        _check_seconds("wait", 0 if wait is None else wait, 0)
+        target = url(f"/v1/locks/{escape_name(name)}", owner=process_name())
+        request = Request("POST", target, wait=LOCK_WAIT)
+        holder = partial(Holder, self._transport, Grant, f"lock {name}", request)
+        return _recipes.Lock(holder, name, math.inf if wait is None else wait)
+
+    def elect(
+        self,
+        name: str,
+        lead: Callable[[Grant], object],
+        *,
+        candidate: str | None = None,
+        value: str = "",
+    ) -> None:
+        """Calls `lead` in each term, until it returns as the leader or the client is closed."""
+        target = f"/v1/elections/{escape_name(name)}"
+        target = url(target, candidate=candidate or process_name(), value=value or None)
+        request = Request("POST", target, wait=LOCK_WAIT)
+        holder = Holder(self._transport, Grant, f"election {name}", request)
+        _recipes.elect(holder, name, synchronous(lead))
+
+    def leader(self, name: str) -> Leader | None:
+        """Returns the leader of an election, if there is one."""
+        it = self._find(f"/v1/elections/{escape_name(name)}", "no_lock").get("leader")
+        return Leader(it["candidate"], it.get("value", ""), int(it["term"])) if it else None
+
+    def register(
+        self,
+        service: str,
+        *,
+        id: str,
+        address: str,
+        port: int,
+        tags: Sequence[str] = (),
+        meta: Mapping[str, str] | None = None,
+    ) -> Registration:
+        """Registers an instance, and again after each loss. While the id is taken, it waits."""
+        target = f"/v1/services/{escape_name(service)}/instances/{escape_name(id)}"
+        body = {"address": address, "port": port, "tags": tags, "meta": dict(meta or {})}
+        request = Request("PUT", target, json.dumps(body).encode())
+        return Registration(Holder(self._transport, Held, f"{id} of service {service}", request))
+
+    def instances(self, service: str, *, tags: Sequence[str] = ()) -> list[Instance]:
+        """Lists the passing instances that have all the tags."""
+        wanted = [tags] if isinstance(tags, str) else list(tags)
+        target = url(f"/v1/services/{escape_name(service)}", passing=True, tag=wanted)
+        return [
+            Instance(i["id"], i["address"], i["port"], i.get("tags") or [], i.get("meta") or {})
+            for i in self.request("GET", target)["instances"]
+        ]
+
+    def config(self, app: str, *, on_change: OnChange | None = None) -> Config:
+        """Reads a configuration, and follows it. Another thread calls `on_change` after changes."""
+        return Config(self._transport, app, synchronous(on_change) if on_change else None)
+
+    def push(self, queue: str, data: bytes | str, *, fence: Grant = UNGUARDED) -> str:
+        """Adds an item to a queue, and returns its id."""
+        target = f"/v1/queues/{escape_name(queue)}/items"
+        return str(self.request("POST", target, body=to_bytes(data), fence=fence)["id"])
+
+    def work(self, queue: str, job: Callable[[Item], object]) -> None:
+        """Calls `job` for each item until the client is closed. An exception fails the attempt."""
+        request = Request("POST", f"/v1/queues/{escape_name(queue)}/receive", wait=ITEM_WAIT)
+        holder = Holder(self._transport, Item, f"queue {queue}", request)
+        _recipes.work(holder, self._writer, synchronous(job))
+
+    def request(
+        self,
+        method: str,
+        path: str,
+        *,
+        query: Mapping[str, object] | None = None,
+        body: bytes | str | Mapping[str, Any] | None = None,
+        headers: Mapping[str, str] | None = None,
+        fence: Grant = UNGUARDED,
+    ) -> Any:
+        """Calls any route, by its percent-encoded path. Returns parsed JSON, bytes or None."""
+        if not re.fullmatch(r"/[!-~]*", path):
+            raise ValueError(f"the path {path!r} must begin with a slash, and be percent-encoded")
+        request = Request(method.upper(), url(path, **query or {}))
+        request.headers = {name.lower(): value for name, value in (headers or {}).items()}
+        request.writes = request.method not in ("GET", "HEAD")
+        if body is not None:
+            request.body = to_bytes(json.dumps(dict(body)) if isinstance(body, Mapping) else body)
+
+        if wait := re.search(r"[?&]wait=([^&]*)", request.target):
+            request.wait = seconds(wait[1])
+        elif WAITS_BY_DEFAULT.search(f"{request.method} {request.target}"):
+            request.wait = 30
+        return self._send(request, fence)
+
+    def _send(self, request: Request, fence: Grant) -> Any:
+        if fence is not UNGUARDED:
+            if not isinstance(fence, Grant):
+                raise TypeError(f"fence must be the Grant of a lock or an election, not {fence!r}")
+            fence.check()
+            request.headers["coord-fencing-token"] = fence._fence
+
+        needs_key = request.writes and "idempotency-key" not in request.headers
+        try:
+            if needs_key and DATA_ROUTE.match(request.target):
+                return self._writer.write(request)
+            return self._transport.call(self._scope, request)
+        except CoordError as error:
+            if error.code != "stale_token" or fence is UNGUARDED:
+                raise
+            fence._loss.happen(error.code, error.args[1])
+        fence.check()
+
+    def _find(self, target: str, missing: str) -> Json:
+        try:
+            return dict(self.request("GET", target))
+        except CoordError as error:
+            if error.code != missing:
+                raise
+            return {}
+
+
+def _node(path: str) -> str:
+    return f"/v1/nodes{escape_path(path)}"
+
+
+def _condition(etag: str) -> dict[str, str]:
+    if etag is not UNGUARDED and not (isinstance(etag, str) and etag):
+        raise TypeError(f"if_match must be the etag of a node, not {etag!r}")
+    return {} if etag is UNGUARDED else {"if-match": f'"{etag}"'}
+
+
+def _check_seconds(name: str, value: float, least: float) -> None:
+    if isinstance(value, bool) or not isinstance(value, (int, float)) or not least <= value < 1e8:
+        raise ValueError(f"{name} must be a number of seconds, {least} or more, not {value!r}")

@@ -1,0 +1,37 @@
+"""The errors, and the log for those that no caller can get."""
+
+import logging
+
+log = logging.getLogger("coordkv")
+
+
+class CoordError(Exception):
+    """A failed call. Programs compare `code`, and `hint` tells people what to do."""
+
+    _temporary = False  # another member, or a later attempt, may succeed
+    _outcome = "refused"  # of one attempt, as in a problem document
+
+    def __init__(self, code: str, detail: str, hint: str = "") -> None:
+        super().__init__(code, detail, hint)
+        self.code = code
+        self.hint = hint
+        self._summary = f"{code}: {detail}"
+
+    def __str__(self) -> str:
+        return f"{self._summary}\nhint: {self.hint}" if self.hint else self._summary
+
+
+class OutcomeUnknownError(CoordError):
+    """The write may have taken effect, or may still do so."""
+
+    _temporary = True
+
+
+class GrantLostError(CoordError):
+    """The lock, term or item has ended, or may be about to. Stop the work that needs it."""
+
+
+def unreachable(detail: str, *, sent: bool = False) -> CoordError:
+    error = CoordError("unreachable", detail, "Check the endpoints and TLS with `coord status`.")
+    error._temporary, error._outcome = True, "unknown" if sent else "refused"
+    return error

@@ -1,0 +1,98 @@
+"""Cancellation: a client, its recipes and their leases form a tree that ends from the top."""
+
+from __future__ import annotations
+
+import os
+import random
+import socket
+import threading
+import weakref
+from contextlib import suppress
+from typing import TypeVar
+
+from ._errors import CoordError, log
+
+_Self = TypeVar("_Self", bound="Closing")
+
+
+class Scope:
+    def __init__(self, parent: Scope | None = None) -> None:
+        self.pid: int = parent.pid if parent else os.getpid()
+        self.check_process()
+        self.cancelled = threading.Event()
+        self.sockets: set[socket.socket] = set()  # of the requests that end with this scope
+
+        # A scope stays in the tree as long as a thread or the program refers to it or to a child.
+        self._parent = parent
+        self._children: weakref.WeakSet[Scope] = weakref.WeakSet()
+        # Reentrant, because a signal handler may close the client.
+        self.mutex: threading.RLock = parent.mutex if parent else threading.RLock()
+        if parent:
+            with self.mutex:
+                parent._children.add(self)
+                if parent.cancelled.is_set():
+                    self.cancelled.set()
+
+    def check_process(self) -> None:
+        if self.pid != os.getpid():
+            hint = "Create a client in each process, after the fork."
+            raise CoordError("forked", "the client belongs to the parent process", hint)
+
+    def check(self) -> None:
+        self.check_process()
+        if self.cancelled.is_set():
+            raise CoordError("closed", "the client is closed", "Create a new client.") from None
+
+    def cancel(self) -> None:
+        with self.mutex:
+            self.cancelled.set()
+            for child in list(self._children):
+                child.cancel()
+
+        for each in self.sockets.copy():
+            # The method of an SSLSocket would also drop the TLS state under the reading thread.
+            with suppress(OSError):
+                socket.socket.shutdown(each, socket.SHUT_RDWR)
+
+    def join(self) -> None:
+        """Waits until all leases below a cancelled scope are closed."""
+        with self.mutex:
+            children = list(self._children)
+        for child in children:
+            child.join()
+
+    def close(self) -> None:
+        if self.pid == os.getpid():  # a forked child must not end what its parent holds
+            self.cancel()
+            self.join()
+
+
+class Closing:
+    _scope: Scope
+
+    def close(self) -> None:
+        """Ends it. Any thread may call this, also more than once."""
+        self._scope.close()
+
+    def __enter__(self: _Self) -> _Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+class Backoff:
+    """The pauses of a loop that never gives up. It logs each new cause of failure once."""
+
+    def __init__(self, scope: Scope, what: str) -> None:
+        self._scope, self._what = scope, what
+        self.reset()
+
+    def reset(self) -> None:
+        self._code, self._pause = "", 0.1
+
+    def wait(self, error: CoordError) -> None:
+        if error.code not in (self._code, "lock_held") and not self._scope.cancelled.is_set():
+            log.warning("coord: %s: %s; trying again", self._what, error._summary)
+        self._scope.cancelled.wait(self._pause * random.uniform(0.5, 1))
+        self._code, self._pause = error.code, min(2 * self._pause, 2)

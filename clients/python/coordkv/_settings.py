@@ -1,0 +1,102 @@
+"""Endpoints, credentials and TLS, from arguments or from the variables of the command."""
+
+from __future__ import annotations
+
+import os
+import re
+import ssl
+from collections.abc import Sequence
+from pathlib import Path
+from urllib.parse import SplitResult, urlsplit
+
+from ._errors import log
+
+ENDPOINT = re.compile(r"https?://([\w.-]+|\[[\da-f:.]+\])(:\d+)?(/[\w.~%@+=-]+)*", re.I | re.A)
+
+
+class Settings:
+    """Files are read again when they are replaced, because a client outlives its credentials."""
+
+    def __init__(
+        self, endpoints: str | Sequence[str] | None, token: str | None, tls: ssl.SSLContext | None
+    ) -> None:
+        token = token or os.getenv("COORD_TOKEN", "").strip()
+        self._token_file = "" if token else _path_in("COORD_TOKEN_FILE")
+        self.authorization = _bearer(token, "the token") if token else self._read_token()
+
+        if tls is not None and not isinstance(tls, ssl.SSLContext):
+            raise TypeError("tls must be an ssl.SSLContext")
+        self._tls = tls
+        self._tls_files = [] if tls else _tls_files()
+        self._tls_times: list[float] = []
+
+        listed = endpoints or os.getenv("COORD_ENDPOINTS") or ""
+        texts = re.findall(r"[^,\s]+", listed if isinstance(listed, str) else ",".join(listed))
+        scheme = "https" if tls or any(self._tls_files) else "http"
+        self.endpoints = [_endpoint(text, scheme) for text in texts or ["127.0.0.1:7070"]]
+        if any(endpoint.scheme == "https" for endpoint in self.endpoints):
+            self.tls()
+
+    def reload_token(self) -> str:
+        try:
+            self.authorization = self._read_token() or self.authorization
+        except (OSError, ValueError) as error:
+            log.warning("coord: couldn't read the token again: %s", error)
+        return self.authorization
+
+    def _read_token(self) -> str:
+        if not self._token_file:
+            return ""
+        data = Path(self._token_file).read_bytes()
+        encoding = "utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8"
+        return _bearer(data.decode(encoding, "replace"), f"the token in {self._token_file}")
+
+    def tls(self) -> ssl.SSLContext:
+        try:
+            times = [os.stat(file).st_mtime for file in self._tls_files if file]
+            if not self._tls or times != self._tls_times:
+                ca, cert, key = self._tls_files
+                context = ssl.create_default_context(cafile=ca or None)
+                if cert or key:
+                    context.load_cert_chain(cert, key or None, password="")
+                self._tls, self._tls_times = context, times
+        except OSError as error:
+            problem = f"couldn't use {', '.join(filter(None, self._tls_files))} for TLS: {error}"
+            if not self._tls:
+                raise ValueError(problem) from None
+            log.warning("coord: %s; the previous files stay in use", problem)
+        return self._tls
+
+
+def _path_in(variable: str) -> str:
+    path = os.getenv(variable, "").strip()
+    if re.fullmatch(r"coord-[\w-]{43}", path):
+        raise ValueError(f"{variable} must name a file; put a token into COORD_TOKEN")
+    return path and os.path.abspath(os.path.expanduser(path))
+
+
+def _bearer(token: str, source: str) -> str:
+    token = token.strip(" \t\r\n\ufeff")
+    if not re.fullmatch(r"coord-[\w-]{43}", token, re.A):
+        raise ValueError(f'{source} must be "coord-" and 43 more characters')
+    return f"Bearer {token}"
+
+
+def _tls_files() -> list[str]:
+    ca, cert, key = map(_path_in, ["COORD_CACERT", "COORD_CERT", "COORD_CERT_KEY"])
+    if directory := _path_in("COORD_TLS_DIR"):
+        ca = ca or f"{directory}/ca.crt"
+        if not cert and os.path.exists(f"{directory}/tls.crt"):
+            cert, key = f"{directory}/tls.crt", key or f"{directory}/tls.key"
+    return [ca, cert, key]
+
+
+def _endpoint(text: str, scheme: str) -> SplitResult:
+    whole = (text if "://" in text else f"{scheme}://{text}").rstrip("/")
+    # With the prefix /v1/nodes/a, a write to /b would go to the node /a/v1/nodes/b.
+    if not ENDPOINT.fullmatch(whole) or re.search(r"[^/]/(v1|ui)(/|$)", whole):
+        shown = re.sub(r".*@|\?.*", "...", text)
+        raise ValueError(f"endpoint {shown!r} must be http[s]://HOST:PORT[/PREFIX], without /v1")
+
+    endpoint = urlsplit(whole)
+    return endpoint if endpoint.port else endpoint._replace(netloc=endpoint.netloc + ":7070")

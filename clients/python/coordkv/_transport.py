@@ -1,0 +1,182 @@
+"""Requests over HTTP: connections, the change of members, and retries."""
+
+from __future__ import annotations
+
+import json
+import random
+import re
+import ssl
+import time
+from collections import deque
+from contextlib import suppress
+from dataclasses import dataclass, field
+from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
+from typing import Any
+
+from ._errors import CoordError, OutcomeUnknownError, unreachable
+from ._scope import Scope
+from ._settings import Settings
+
+PATIENCE = 2.0  # seconds of silence; a frozen member accepts connections and never responds
+SLOWEST_UPLOAD = 100_000  # bytes a second
+MAX_IDLE = 30  # seconds; a NAT may have forgotten an older connection
+POOL_SIZE = 256
+
+
+@dataclass
+class Request:
+    method: str
+    target: str
+    body: bytes | None = None
+    headers: dict[str, str] = field(default_factory=dict)
+    wait: float = 0  # seconds for which the member may hold back its response
+    writes: bool = False  # it matters whether, and how often, it takes effect
+
+
+class Transport:
+    def __init__(self, settings: Settings, timeout: float, session_ttl: float) -> None:
+        self.timeout, self.session_ttl = timeout, session_ttl
+        self.root = Scope()
+        self.member = 0  # index of the endpoint in use
+        self.reached = False  # some member has responded, so the settings are right
+        self._settings = settings
+        self._pools: list[deque[tuple[HTTPConnection, float]]] = [
+            deque() for _ in settings.endpoints
+        ]
+
+    def call(self, scope: Scope, request: Request, end: float = 0) -> Any:
+        """Tries the members in turn until `end`, or for the client's timeout."""
+        began = time.monotonic()
+        end = end or began + self.timeout
+        repeatable = not request.writes or "idempotency-key" in request.headers
+        in_doubt, attempts, patience = False, 0, PATIENCE
+
+        while True:
+            sent = time.monotonic()
+            left = max(end - sent, 0.1)
+            try:
+                return self.send(scope, request, min(patience, left) if repeatable else left)
+            except CoordError as failure:
+                error = failure
+
+            now = time.monotonic()
+            attempts += 1
+            end += min(request.wait, now - began) if attempts == 1 else 0
+            patience *= 1.5 if now - sent >= patience else 1  # all members may be that slow
+            in_doubt = in_doubt or error._outcome == "unknown"
+            rounds, rest = divmod(attempts, len(self._pools))
+            pause = 0 if rest else min(0.1 * rounds, 1) * random.uniform(0.5, 1)
+            if not error._temporary or now + pause >= end or (in_doubt and not repeatable):
+                break
+            scope.cancelled.wait(pause)
+
+        # A refusal says nothing of earlier attempts, and a lease takes its keys with it.
+        settled = error._outcome == "decided" and error.code != "session_expired"
+        if request.writes and in_doubt and not settled:
+            detail = f"{request.method} {request.target} may have taken effect: {error._summary}"
+            hint = "Repeat it only if it may take effect twice, or has a condition."
+            raise OutcomeUnknownError("outcome_unknown", detail, hint)
+        raise error
+
+    def send(self, scope: Scope, request: Request, patience: float, member: int = -1) -> Any:
+        """Makes one attempt. After a temporary failure, the next member is used."""
+        scope.check()
+        member = self.member if member < 0 else member
+        authorization = self._settings.authorization
+        try:
+            return self._exchange(scope, request, patience, member)
+        except CoordError as error:
+            if error.code == "unauthenticated" and self._settings.reload_token() != authorization:
+                return self.send(scope, request, patience, member)
+            if error._temporary and self.member == member and not scope.cancelled.is_set():
+                self.member = (member + 1) % len(self._pools)
+            raise
+
+    def _exchange(self, scope: Scope, request: Request, patience: float, member: int) -> Any:
+        endpoint = self._settings.endpoints[member]
+        headers = dict(request.headers)
+        if self._settings.authorization:
+            headers.setdefault("authorization", self._settings.authorization)
+        if request.wait:  # unlike ?wait, a preference isn't refused above the member's max-poll
+            headers.setdefault("prefer", f"wait={int(request.wait)}")
+        if re.search(r"%|//|/\.", path := request.target.partition("?")[0]):
+            headers["x-coord-path"] = path  # or a proxy that decodes URLs could change a name
+
+        try:
+            connection = self._connect(member, patience)
+        except OSError as error:
+            raise unreachable(f"{endpoint.geturl()}: {error}") from None
+
+        sock, reusable = connection.sock, False
+        try:
+            scope.sockets.add(sock)
+            scope.check()
+            sock.settimeout(patience + request.wait + len(request.body or b"") / SLOWEST_UPLOAD)
+            # A member refuses a large body before its end, and the response says so.
+            with suppress(ConnectionError, ssl.SSLEOFError):
+                target = endpoint.path + request.target
+                connection.request(request.method, target, request.body, headers)
+            response = connection.getresponse()
+            body = response.read()
+            reusable = not response.will_close and len(self._pools[member]) < POOL_SIZE
+        except (OSError, HTTPException) as error:
+            raise unreachable(f"{endpoint.geturl()}: {error}", sent=True) from None
+        finally:
+            scope.sockets.discard(sock)
+            if reusable and not scope.cancelled.is_set() and not self.root.cancelled.is_set():
+                self._pools[member].append((connection, time.monotonic()))
+            else:
+                connection.close()
+
+        return self._parse(endpoint.geturl(), response, body)
+
+    def _parse(self, endpoint: str, response: HTTPResponse, body: bytes) -> Any:
+        kind = response.headers.get_content_type()
+        from_member = "coord-max-state-version" in response.headers
+        self.reached = self.reached or from_member
+        if from_member and response.status < 400:
+            return (json.loads(body) if kind == "application/json" else body) if body else None
+
+        try:
+            problem = json.loads(body)
+            error = CoordError(problem["code"], problem.get("detail", ""), problem.get("hint", ""))
+            error._outcome = problem["outcome"]
+        except (ValueError, KeyError, TypeError):
+            detail = f"{endpoint} responded with {response.status} {response.reason}: {body[:80]!r}"
+            error = unreachable(detail, sent=not 300 <= response.status < 500)
+        error._temporary = response.status in (408, 429, 500, 502, 503, 504)
+        raise error
+
+    def _connect(self, member: int, patience: float) -> HTTPConnection:
+        with suppress(IndexError):
+            while True:
+                connection, since = self._pools[member].pop()
+                if time.monotonic() - since < MAX_IDLE and _is_open(connection):
+                    return connection
+                connection.close()
+
+        endpoint = self._settings.endpoints[member]
+        if endpoint.scheme == "https":
+            connection = HTTPSConnection(endpoint.netloc, context=self._settings.tls())
+        else:
+            connection = HTTPConnection(endpoint.netloc)
+        connection.timeout = min(patience, max(PATIENCE, self.timeout / 2))
+        connection.connect()
+        return connection
+
+    def close(self) -> None:
+        self.root.close()
+        for pool in self._pools:
+            with suppress(IndexError):
+                while True:
+                    pool.pop()[0].close()
+
+
+def _is_open(connection: HTTPConnection) -> bool:
+    """A write on a connection that the member has closed would have an unknown outcome."""
+    try:
+        connection.sock.settimeout(0)
+        connection.sock.recv(1)
+    except OSError as error:
+        return isinstance(error, (BlockingIOError, ssl.SSLWantReadError))
+    return False
