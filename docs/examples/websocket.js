@@ -21,7 +21,7 @@ ws.onmessage = ({ data }) => {
 };
 
 ws.onopen = async () => {
-  const { secret } = await ask("hello", { session }); // to resume, keep it in sessionStorage
+  await ask("hello", { session }); // to resume, keep the secret of its result in sessionStorage
   const { token } = await ask("lock", { name: "editor", owner: "ann" });
   await ask("create", { path: "/draft", data: "mine, by token " + token });
   console.log((await ask("get", { path: "/draft" })).data);

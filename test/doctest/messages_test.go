@@ -63,7 +63,7 @@ var namedByReleases = map[string][]string{
 	"operations.md":                          {"majority"},
 	"operations.md#exit-codes":               {"older copy", "damaged"},
 	"operations.md#lost-files":               {"backup"},
-	"other-languages.md":                     {"holder.py"},
+	"other-languages.md":                     {"python.md", "deadline"},
 	"performance.md":                         {"bench"},
 	"proxies.md":                             {"x-coord-path"},
 	"recipes.md":                             {"cron.md"},
