@@ -13,6 +13,7 @@
 //
 //	go test -C tools/release    two builds, their licenses, SBOM, chart and signature; the Kubernetes manifests against their schemas
 //	.ci/install                 go install and go get, from a local git URL
+//	.ci/libraries               the wheel and the npm archive, with the first examples of their guides
 //	.ci/dockerfile              builds the Dockerfile with buildah, without a registry, and runs .ci/image
 //	.ci/deb                     the deb with lintian, and under systemd: installation, TLS, upgrade, journal, watchdog, removal
 //	.ci/image oci-archive:FILE  the image with several users and addresses, in namespaces instead of a container engine
@@ -60,6 +61,7 @@ type release struct {
 type options struct {
 	version, out, binary, image, key string
 	platforms                        []string
+	onlyLibraries                    bool
 }
 
 func main() {
@@ -70,6 +72,7 @@ func main() {
 	flag.StringVar(&o.image, "image", "", "repository that will have the image, such as registry.example.com/coord (default: the chart's users name one)")
 	flag.StringVar(&o.key, "sign", "", "sign "+checksums+" with this cosign `key`: a file, relative to the repository, or a URI; \""+keyless+"\" uses Sigstore's public services")
 	flag.StringVar(&o.binary, "binary", "", "absolute path of a binary for this machine, to package without compiling; for tests")
+	flag.BoolVar(&o.onlyLibraries, "libraries", false, "build only the wheel and the npm archive, which needs no mdBook and accepts any Go")
 	platforms := flag.String("platforms", strings.Join(allPlatforms, ","), "platforms, separated by commas")
 	flag.Parse()
 	if flag.NArg() > 0 {
@@ -87,7 +90,7 @@ func (o options) check() error {
 		return fmt.Errorf("-platforms %q: choose from %s", o.platforms, strings.Join(allPlatforms, ","))
 	}
 	var errs []error
-	if o.binary == "" {
+	if o.binary == "" && !o.onlyLibraries {
 		errs = append(errs, checkGo())
 	}
 	if o.image != "" {
@@ -123,6 +126,11 @@ func run(o options) error {
 
 // build returns the files of the release.
 func (r *release) build(o options) (contents, error) {
+	files, err := r.libraries()
+	if err != nil || o.onlyLibraries {
+		return files, err
+	}
+
 	site, err := r.site(o.binary != "")
 	if err != nil {
 		return nil, err
@@ -139,7 +147,7 @@ func (r *release) build(o options) (contents, error) {
 	}
 	maps.Copy(shared, site.below(manualDir))
 
-	files, roots := contents{}, map[string]contents{}
+	roots := map[string]contents{}
 	for _, platform := range o.platforms {
 		path := native
 		if platform != host {
@@ -231,7 +239,7 @@ func removeRelease(dir string) error {
 		return err
 	}
 	names := slices.DeleteFunc(strings.Fields(string(sums)), func(word string) bool {
-		return !strings.HasPrefix(word, "coord_") && !strings.HasPrefix(word, "coord-")
+		return !strings.HasPrefix(word, "coord")
 	})
 	for _, name := range append(names, signature) {
 		if err := os.Remove(filepath.Join(dir, filepath.Base(name))); err != nil && !errors.Is(err, fs.ErrNotExist) {

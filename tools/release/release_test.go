@@ -349,7 +349,7 @@ func TestMistakesAreRefused(t *testing.T) {
 // TestWriteReplacesRelease: no file or signature of an earlier release stays, and other files do.
 func TestWriteReplacesRelease(t *testing.T) {
 	dir := t.TempDir()
-	must(0, write(dir, contents{"coord_1_oci.tar": nil, "coord-1.tgz": nil}))
+	must(0, write(dir, contents{"coord_1_oci.tar": nil, "coord-1.tgz": nil, "coordkv-1.tgz": nil}))
 	for _, name := range []string{signature, "coord_notes.txt"} {
 		must(0, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
 	}
