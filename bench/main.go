@@ -36,7 +36,7 @@ type bench struct {
 	took                    time.Duration
 	roundTrip, syncDelay    time.Duration
 	repeats, runs           int
-	sessions, nodes         int
+	sessions, nodes, writes int
 	failures, freezes       int
 	markdown, write         bool
 
@@ -75,6 +75,7 @@ var experiments = []struct {
 	{queueID, (*bench).queueWorkers},
 	{applicationID, (*bench).application},
 	{stormID, (*bench).storm},
+	{librariesID, (*bench).libraries},
 }
 
 func main() {
@@ -93,7 +94,8 @@ func main() {
 	flag.IntVar(&b.runs, "runs", 1, "how often each measurement is made with new servers, of which the median counts")
 	flag.IntVar(&b.sessions, "sessions", 10_000, "number of idle sessions")
 	flag.IntVar(&b.nodes, "nodes", 1_000_000, "number of nodes of the large tree")
-	flag.IntVar(&b.failures, "failures", 7, "how often the leader is killed, and stopped")
+	flag.IntVar(&b.writes, "writes", 210_000, "minimum number of writes of each library")
+	flag.IntVar(&b.failures, "failures", 7, "how often the leader is killed, and how often it or the holder of a lock is stopped")
 	flag.IntVar(&b.freezes, "freezes", 20, "how often the leader is frozen")
 	flag.BoolVar(&b.markdown, "markdown", false, "print tables in Markdown")
 	flag.BoolVar(&b.write, "write", false, "write the figures into the docs, the plot and README.md; other measurements keep theirs")
@@ -225,7 +227,7 @@ func (b *bench) measure(steps []func(*bench) error) error {
 		fmt.Fprintf(os.Stderr, "part %d of %d done after %s\n", i+1, len(steps), time.Since(start).Round(time.Second))
 	}
 	fmt.Printf("\n%s %s\n\n", b.report.software(), b.report.machine)
-	b.report.print(os.Stdout, b.markdown, cmp.Or(b.systems, allSystems+","+secured+",coord-zk"))
+	b.report.print(os.Stdout, b.markdown, cmp.Or(b.systems, allSystems+","+secured+",coord-zk")+","+libraryColumns)
 	b.report.printCosts(os.Stdout, b.markdown)
 	if len(b.report.failures) > 0 {
 		return errors.New("parts of the run failed; see above")

@@ -19,7 +19,7 @@ func newRoot(t *testing.T) string {
 		t.Fatal(err)
 	}
 	if err := errors.Join(os.Mkdir(filepath.Join(root, "bench"), 0o700),
-		os.WriteFile(filepath.Join(root, "bench/README.md"), []byte(strings.Repeat(beginMark+"outdated"+endMark+" kept", 5)), 0o600),
+		os.WriteFile(filepath.Join(root, "bench/README.md"), []byte(strings.Repeat(beginMark+"outdated"+endMark+" kept", 6)), 0o600),
 		os.WriteFile(filepath.Join(root, "docs/sizing.md"), []byte(beginMark+"outdated"+endMark), 0o600),
 	); err != nil {
 		t.Fatal(err)
@@ -113,6 +113,21 @@ func TestMediansOfRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	contains(t, root, "README.md", "| coord | coord with TLS |", "32 contenders | 200 | 100 |", "Medians of 3 runs on A.")
+}
+
+func TestLibrariesHaveTheirOwnTable(t *testing.T) {
+	r := report{machine: "A", part: librariesID}
+	r.add("idle writes", "writes", "Python", 0)
+	r.add("idle writes", "writes", "Node.js", 2)
+	root := newRoot(t)
+	if err := r.publish(root); err != nil {
+		t.Fatal(err)
+	}
+
+	page := contains(t, root, "bench/README.md", "| Python | Node.js |", "| idle writes | writes | 0 | 2 |")
+	if n := strings.Count(string(page), "idle writes"); n != 1 {
+		t.Errorf("the row is in %d tables, want 1:\n%s", n, page)
+	}
 }
 
 func TestLossesAreBold(t *testing.T) {

@@ -1,0 +1,84 @@
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// language says how to run the load of one library.
+type language struct{ name, interpreter, file string }
+
+var languages = []language{
+	{"Python", "python3", "testdata/library.py"},
+	{"Node.js", "node", "testdata/library.mjs"},
+}
+
+// script is a process of such a load. It ends when its input is closed.
+type script struct {
+	cmd *exec.Cmd
+	in  io.Closer
+	out *bufio.Reader
+}
+
+// start runs the load with the library of this checkout. The leader is its first endpoint.
+func (l language) start(s *server, mode string, count int) (*script, error) {
+	endpoints := "http://" + s.service().addr
+	for _, m := range s.members {
+		if m != s.system {
+			endpoints += ",http://" + m.(*service).addr
+		}
+	}
+
+	cmd := exec.Command(l.interpreter, l.file, mode, strconv.Itoa(count))
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "COORD_") })
+	cmd.Env = append(cmd.Env, "COORD_ENDPOINTS="+endpoints, "PYTHONPATH=../clients/python")
+	cmd.Stderr = os.Stderr
+
+	in, err := cmd.StdinPipe()
+	if err != nil {
+		return nil, err
+	}
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	return &script{cmd, in, bufio.NewReader(out)}, cmd.Start()
+}
+
+// line returns the next line of the output.
+func (p *script) line() (string, error) {
+	defer p.deadline().Stop()
+	text, err := p.out.ReadString('\n')
+	if err != nil {
+		return "", fmt.Errorf("%s has ended, or printed nothing for a minute: %w", p.cmd, err)
+	}
+	return strings.TrimSpace(text), nil
+}
+
+// wait returns an error unless the process exits with code 0.
+func (p *script) wait() error {
+	defer p.deadline().Stop()
+	return p.cmd.Wait()
+}
+
+// stop lets the process close its client and report its errors.
+func (p *script) stop() error {
+	p.in.Close()
+	return p.wait()
+}
+
+func (p *script) deadline() *time.Timer {
+	return time.AfterFunc(time.Minute, func() { p.cmd.Process.Kill() })
+}
+
+// resident returns the resident memory in bytes.
+func (p *script) resident() float64 {
+	return 1024 * counter(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid), "VmRSS")
+}
