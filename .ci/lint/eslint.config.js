@@ -1,0 +1,13 @@
+// .ci/types runs ESLint in the root of the repository, so the patterns are relative to that.
+import js from "@eslint/js";
+import globals from "globals";
+
+export default [
+  js.configs.recommended,
+  { languageOptions: { ecmaVersion: 2023, globals: globals.nodeBuiltin } },
+  {
+    files: ["docs/examples/websocket.js"],
+    languageOptions: { globals: globals.browser },
+    rules: { "no-unused-vars": ["error", { varsIgnorePattern: "^secret$" }] }, // shown to the reader
+  },
+];
