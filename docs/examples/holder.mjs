@@ -56,7 +56,8 @@ for (;;) {
     await run();
     break;
   } catch (error) {
-    if (!(error instanceof CoordError) || /unauthenticated|denied/.test(error.code)) throw error;
+    if (!(error instanceof CoordError)) throw error;
+    if (["unauthenticated", "denied", "unsupported"].includes(error.code)) throw error;
     if (error.code === "closed") break;
     console.log(error.message);
     await sleep(500);

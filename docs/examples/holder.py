@@ -60,7 +60,7 @@ def main() -> None:
             try:
                 run(client)
             except coordkv.CoordError as error:
-                if error.code in ("unauthenticated", "denied"):
+                if error.code in ("unauthenticated", "denied", "unsupported"):
                     raise
                 log(error)
                 time.sleep(0.5)

@@ -1,5 +1,5 @@
 // The calls of a client, as requests of the HTTP API. index.d.ts describes them.
-import { ignoring, ours } from "./errors.js";
+import { ignoring, ours, problems } from "./errors.js";
 import { fences } from "./grant.js";
 import { Holder } from "./holder.js";
 import { PROCESS_NAME } from "./lease.js";
@@ -68,9 +68,18 @@ export class Client {
   /** @type {Api["create"]} */
   async create(path, data = "", options = {}) {
     allow(options, "sequence", "parents", "fence");
-    const { sequence, parents, ...guards } = options;
-    const [created] = await this.txn([{ op: "create", path, data, sequence, parents }], guards);
-    return { path: created.path, data: toBuffer(data), etag: created.stat.etag };
+    /** @type {Request} */
+    let request = { method: "PUT", target: node(path), headers: { "if-none-match": "*" } };
+    if (options.sequence) {
+      const slash = path.lastIndexOf("/");
+      const parent = node(path.slice(0, slash) || "/");
+      request = { method: "POST", target: url(parent, { sequence: path.slice(slash + 1) }) };
+    }
+
+    const target = url(request.target, { parents: options.parents || null });
+    const body = toBuffer(data);
+    const created = await this.#send({ ...request, target, body, writes: true }, options);
+    return { path: created.path, data: body, etag: created.stat.etag };
   }
 
   /** @type {Api["delete"]} */
@@ -187,7 +196,7 @@ export class Client {
     const target = `/v1/queues/${escapeName(queue)}/receive`;
     const request = { method: "POST", target, wait: ITEM_WAIT };
     const holder = new Holder(this.#transport, `queue ${queue}`, request, options.signal);
-    await work(holder, this.#writer, job)
+    await work(holder, job)
       .catch(ignoring("closed"))
       .finally(() => holder.close());
   }
@@ -238,8 +247,9 @@ export class Client {
     try {
       return await (request.wait ? call() : this.#turns.run(settings.timeout, call));
     } catch (error) {
-      if (!held || ours(error).code !== "stale_token") throw error;
-      held.lose("stale_token", ours(error).message);
+      const { code, message } = ours(error);
+      if (!held || code !== "stale_token" || problems.get(ours(error))?.operation) throw error;
+      held.lose(code, message);
       throw held.signal.reason;
     }
   }

@@ -17,15 +17,15 @@ export class GrantLostError extends CoordError {}
 /** Errors after which another member, or a later attempt, may succeed. @type {WeakSet<Error>} */
 export const temporary = new WeakSet();
 
-/** The outcome of one attempt, as in a problem document. @type {WeakMap<Error, string>} */
-export const outcomes = new WeakMap();
+/** The problem documents. @type {WeakMap<Error, { outcome: string, operation?: string }>} */
+export const problems = new WeakMap();
 
 /** @param {string} detail */
 export function unreachable(detail, sent = false) {
   const hint = "Check the endpoints and TLS with `coord status`.";
   const error = new CoordError("unreachable", detail, hint);
   temporary.add(error);
-  outcomes.set(error, sent ? "unknown" : "refused");
+  problems.set(error, { outcome: sent ? "unknown" : "refused" });
   return error;
 }
 

@@ -28,7 +28,10 @@ class GrantLease extends Lease {
     this.#waiting = { member: transport.member, checked: sent };
     const response = await transport.send(this, { ...request, headers }, patience);
     this.#waiting = undefined;
-    if (!response) return undefined;
+    if (!response) {
+      await this.sleep(Math.max(sent + 1000 - now(), 0)); // if the poll has ended early
+      return undefined;
+    }
 
     // A grant renews its lease, but all we know is that it came after the request.
     const held = new Held(what, response);
@@ -67,7 +70,7 @@ class GrantLease extends Lease {
       const [held, waiting] = [this.#held, this.#waiting];
       try {
         if (held && !held.signal.aborted) {
-          await this.#renew(held, Math.min(PATIENCE + 500 * failures, this.ttl / 4));
+          await this.#renew(held, PATIENCE + 500 * failures);
         } else if (waiting && now() > waiting.checked + PROBE_EVERY) {
           // A long wait keeps its place in line, but must notice a frozen member. This is no
           // keep-alive: behind a proxy, only the lease's expiry reveals the freeze.
@@ -142,9 +145,29 @@ export class Holder extends Scope {
     let request = this.request;
     const left = Math.max(Math.ceil(end - now()), 0);
     if (left < (request.wait ?? 0)) {
-      request = { ...request, target: url(request.target, { wait: `${left}ms` }), wait: left };
+      const exact = left < 10_000 ? `${left}ms` : null; // the transport rounds up to whole seconds
+      request = { ...request, target: url(request.target, { wait: exact }), wait: left };
     }
     return this.#lease.acquire(this.what, request, patience);
+  }
+
+  /**
+   * Sends the result of a job, through any outage. The item's token makes retries safe.
+   * @param {Request} request
+   */
+  async report(request) {
+    request.headers = this.#lease?.headers;
+    for (let failures = 0; ; failures++) {
+      try {
+        await this.transport.send(new Scope(), request, PATIENCE + 1000 * Math.min(failures, 8));
+        return;
+      } catch (failure) {
+        const error = ours(failure);
+        if (failures && error.code === "not_holder") return; // the response to an attempt was lost
+        if (!temporary.has(error) || this.cancelled) throw error;
+        await this.backoff.wait(error);
+      }
+    }
   }
 
   async release() {

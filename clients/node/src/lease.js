@@ -1,7 +1,7 @@
 // Opening and closing a lease.
 import { hostname } from "node:os";
 import { ignoring } from "./errors.js";
-import { Scope } from "./scope.js";
+import { Scope, now } from "./scope.js";
 import { milliseconds, toJson } from "./values.js";
 
 export const ENDED = ["session_expired", "no_session", "not_holder"];
@@ -53,16 +53,18 @@ export class Lease extends Scope {
 
   async #end() {
     if (this.users) await this.#grace.sleep(this.graceMs);
+
+    const end = now() + this.transport.settings.timeout;
     // Closing the lease alone would cost the item an attempt.
-    if (this.interruptedItem) await this.#release("POST", this.interruptedItem);
-    if (this.path) await this.#release("DELETE", this.path);
+    if (this.interruptedItem) await this.#release("POST", this.interruptedItem, end);
+    if (this.path) await this.#release("DELETE", this.path, end);
   }
 
-  /** @param {string} method @param {string} target */
-  #release(method, target) {
+  /** @param {string} method @param {string} target @param {number} end */
+  #release(method, target, end) {
     const { warn } = this.transport.settings;
     return this.transport
-      .call(new Scope(), { method, target, headers: this.headers })
+      .call(new Scope(), { method, target, headers: this.headers }, end)
       .catch(ignoring(...ENDED))
       .catch(({ message }) => warn(`${target} is left to expire: ${message}`));
   }

@@ -1,7 +1,7 @@
 // Locks, elections, workers and registrations: when a program's code runs under a grant.
 import { once } from "node:events";
 import { inspect } from "node:util";
-import { CoordError, ours, temporary } from "./errors.js";
+import { CoordError, GrantLostError, ours, temporary } from "./errors.js";
 import { fences } from "./grant.js";
 import { decodeData, escapeName, toJson, url } from "./values.js";
 
@@ -49,28 +49,29 @@ export async function hold(holder, name, use, wait = Infinity) {
 /** @param {Holder} holder @param {string} name @param {(grant: Grant) => unknown} lead */
 export async function elect(holder, name, lead) {
   while (!holder.cancelled) {
-    const term = /** @type {{ grant?: Grant }} */ ({});
+    let led = false;
     try {
-      await hold(holder, name, (grant) => lead((term.grant = grant)));
+      await hold(holder, name, (grant) => {
+        led = true;
+        return lead(grant);
+      });
       return;
     } catch (failure) {
       const error = ours(failure);
-      const ended = term.grant && (temporary.has(error) || error === term.grant.signal.reason);
+      const ended = led && (temporary.has(error) || error instanceof GrantLostError);
       if (!ended && !holder.cancelled) throw error;
       await holder.backoff.wait(error);
     }
   }
 }
 
-/**
- * @param {Holder} holder @param {import("./writer.js").Writer} writer
- * @param {(item: Item) => unknown} job
- */
-export async function work(holder, writer, job) {
+/** @param {Holder} holder @param {(item: Item) => unknown} job */
+export async function work(holder, job) {
   for (;;) {
     const held = await holder.acquire();
     try {
-      await writer.write(await run(holder, held, job));
+      await holder.report(await run(holder, held, job));
+      held.lose("closed", "its job has ended");
     } catch (error) {
       await holder.release();
       holder.check();
@@ -96,7 +97,6 @@ async function run(holder, held, job) {
   }
 
   held.grant.check(); // a job that has seen the loss returns with its work undone
-  held.lose("closed", "its job has ended");
   return report;
 }
 
@@ -104,7 +104,10 @@ async function run(holder, held, job) {
 export async function keepRegistered(holder, held) {
   while (held || !holder.cancelled) {
     try {
-      held ??= await holder.acquire();
+      if (!held) {
+        held = await holder.acquire();
+        holder.warn(`registered ${holder.what} again`);
+      }
       const { signal } = held;
       if (!signal.aborted) await once(signal, "abort");
       signal.throwIfAborted();

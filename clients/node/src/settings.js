@@ -15,7 +15,7 @@ export class Settings {
     allow(options, "endpoints", "token", "tls", "timeoutMs", "sessionTtlMs", "onWarning");
     const { timeoutMs = 10_000, sessionTtlMs = 15_000, onWarning = console.warn } = options;
     checkTime("timeoutMs", timeoutMs, 100);
-    checkTime("sessionTtlMs", sessionTtlMs, 1000);
+    checkTime("sessionTtlMs", sessionTtlMs, 100);
     demand(typeof onWarning === "function", "onWarning must be a function", onWarning);
     this.timeout = timeoutMs;
     this.sessionTtl = sessionTtlMs;

@@ -3,11 +3,12 @@ import http from "node:http";
 import https from "node:https";
 import tls from "node:tls";
 import { CoordError, OutcomeUnknownError, ours } from "./errors.js";
-import { outcomes, temporary, unreachable } from "./errors.js";
+import { problems, temporary, unreachable } from "./errors.js";
 import { Scope, now } from "./scope.js";
 
 export const PATIENCE = 2000; // of silence; a frozen member accepts connections and never responds
-const SLOWEST_UPLOAD = 100; // bytes a millisecond
+const LARGE_BODY = 1_000_000; // bytes whose upload may take the whole timeout
+const MEMBER_HEADER = "coord-max-state-version"; // tells raw data from the page of another server
 const POOL = { keepAlive: true, timeout: 30_000 }; // a NAT may have forgotten an older connection
 
 /**
@@ -53,7 +54,7 @@ export class Transport {
 
       if (attempts === 1) end += Math.min(request.wait ?? 0, now() - sent);
       if (now() - sent > 0.9 * patience) patience *= 1.5; // all members may be that slow
-      inDoubt ||= outcomes.get(error) === "unknown";
+      inDoubt ||= problems.get(error)?.outcome === "unknown";
       const rounds = attempts / this.settings.endpoints.length;
       const pause = rounds % 1 ? 0 : Math.min(50 * rounds, 500) * (1 + Math.random());
       if (!temporary.has(error) || now() + pause >= end || (inDoubt && !repeatable)) break;
@@ -61,7 +62,7 @@ export class Transport {
     }
 
     // A refusal says nothing of earlier attempts, and a lease takes its keys with it.
-    const settled = outcomes.get(error) === "decided" && error.code !== "session_expired";
+    const settled = problems.get(error)?.outcome === "decided" && error.code !== "session_expired";
     if (request.writes && inDoubt && !settled) {
       const detail = `${request.method} ${request.target} may have taken effect: ${error.message}`;
       const hint = "Repeat it only if it may take effect twice, or has a condition.";
@@ -104,7 +105,7 @@ export class Transport {
     if (this.settings.authorization) headers.authorization ??= this.settings.authorization;
     if (body) headers["content-length"] = String(body.length);
     // Unlike ?wait, a preference isn't refused above the member's max-poll.
-    if (wait) headers.prefer ??= `wait=${Math.floor(wait / 1000)}`;
+    if (wait) headers.prefer ??= `wait=${Math.ceil(wait / 1000)}`;
     // Without this header, a proxy that decodes URLs could change a name.
     if (/%|\/\/|\/\./.test(path)) headers["x-coord-path"] = path;
 
@@ -123,7 +124,8 @@ export class Transport {
       const connected = () => {
         sent = true;
         clearTimeout(timer);
-        timer = setTimeout(expire, patience + wait + (body?.length ?? 0) / SLOWEST_UPLOAD);
+        const upload = this.settings.timeout * Math.min((body?.length ?? 0) / LARGE_BODY, 1);
+        timer = setTimeout(expire, patience + 1000 * Math.ceil(wait / 1000) + upload);
       };
 
       scope.onCancel.add(abort);
@@ -149,26 +151,32 @@ export class Transport {
 
   /** @param {string} endpoint @param {http.IncomingMessage} response @param {Buffer} body */
   #parse(endpoint, { headers, statusCode: status = 0, statusMessage }, body) {
-    const fromMember = "coord-max-state-version" in headers;
-    this.reached ||= fromMember;
+    const isJson = /[/+]json/.test(headers["content-type"] ?? "");
     let result = /** @type {any} */ (body.length ? body : null);
     try {
-      if (result && /[/+]json/.test(headers["content-type"] ?? "")) result = JSON.parse(`${body}`);
+      if (result && isJson) result = JSON.parse(`${body}`);
     } catch {
       throw unreachable(`${endpoint} responded with ${status} and broken JSON`, true);
     }
-    if (fromMember && status < 400) return result;
+
+    if (status < 400 && (isJson || status === 204 || MEMBER_HEADER in headers)) {
+      this.reached = true;
+      return result;
+    }
 
     let error;
     if (result?.code && result.outcome) {
-      error = new CoordError(result.code, result.detail, result.hint);
-      outcomes.set(error, result.outcome);
+      this.reached = true;
+      const detail = [result.operation, result.detail].filter(Boolean).join(": ");
+      error = new CoordError(result.code, detail, result.hint);
+      problems.set(error, result);
     } else {
       const text = JSON.stringify(body.toString("utf8", 0, 80));
       const detail = `${endpoint} responded with ${status} ${statusMessage}: ${text}`;
       error = unreachable(detail, status < 300 || status >= 500);
     }
-    if ([408, 429, 500, 502, 503, 504].includes(status)) temporary.add(error);
+    const mayPass = status >= 500 ? ![501, 507].includes(status) : [408, 429].includes(status);
+    if (mayPass) temporary.add(error);
     else temporary.delete(error);
     throw error;
   }

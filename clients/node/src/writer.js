@@ -3,7 +3,7 @@
 // An account may send only 28 idempotency keys a second, because each stays for an hour. The keys
 // of a lease end with it, so writes go into a lease that holds nothing else, and is soon replaced.
 import { randomUUID } from "node:crypto";
-import { ignoring, ours } from "./errors.js";
+import { ours } from "./errors.js";
 import { Lease } from "./lease.js";
 import { Scope, now } from "./scope.js";
 
@@ -11,7 +11,7 @@ import { Scope, now } from "./scope.js";
 
 const LEASE_MS = 60_000;
 const LEASE_KEYS = 10_000;
-const KEYS_END_WITH_LEASE = 8; // the state version; before it, these leases would fill the cluster
+const LEASE_VERSION = 8; // before this state version, keys outlive their lease and fill the cluster
 
 /** The routes that take a key, and mean the same in any session. */
 export const DATA_ROUTE = /^\/v1\/(nodes|txn|counters|config|queues\/[^/?]+\/(items|failed))\b/;
@@ -23,7 +23,7 @@ export class Writer {
   /** @type {Promise<void> | undefined} */
   #opening;
   #keys = 0;
-  #nextVersionCheck = 0;
+  #noLeaseUntil = 0;
 
   /** @param {Transport} transport */
   constructor(transport) {
@@ -36,7 +36,7 @@ export class Writer {
     const lease = needsOwnSession(request) ? undefined : await this.#enter(end);
     try {
       const headers = { ...request.headers, ...lease?.headers, "idempotency-key": randomUUID() };
-      return await this.transport.call(this.#scope, { ...request, headers, writes: true }, end);
+      return await this.transport.call(this.#scope, { ...request, headers }, end);
     } catch (error) {
       // No attempt is in doubt here. In a replaced cluster, the lease's secret is wrong.
       const ended = ["session_expired", "no_session", "unauthenticated"].includes(ours(error).code);
@@ -52,7 +52,7 @@ export class Writer {
   /** @param {number} end */
   async #enter(end) {
     while (!this.#lease || this.#lease.cancelled || this.#opening) {
-      if (now() < this.#nextVersionCheck) return undefined;
+      if (now() < this.#noLeaseUntil) return undefined;
       this.#opening ??= this.#open(end).finally(() => (this.#opening = undefined));
       await this.#opening;
     }
@@ -65,24 +65,24 @@ export class Writer {
   /** @param {number} end */
   async #open(end) {
     const { root, settings } = this.transport;
-    if (!this.#lease) {
-      // A caller without an account may be allowed to write, but not to read the status.
-      const status = await this.transport
-        .call(root, { method: "GET", target: "/v1/cluster" }, end)
-        .catch(ignoring("denied", "unauthenticated"));
-      if (!status || status.state_level < KEYS_END_WITH_LEASE) {
-        this.#nextVersionCheck = now() + 10_000;
-        return;
-      }
-    }
-
-    // It needs no keep-alives, because its ttl outlasts the last retry of its last write.
     const lease = new Lease(this.transport, root, settings.timeout);
     try {
-      await lease.open(LEASE_MS + 6 * settings.timeout, end);
+      const status = { method: "GET", target: "/v1/cluster" };
+      const known = Boolean(this.#lease);
+      if (known || (await this.transport.call(root, status, end)).state_level >= LEASE_VERSION) {
+        // It needs no keep-alives, because its ttl outlasts the last retry of its last write.
+        await lease.open(LEASE_MS + 6 * settings.timeout, end);
+      }
     } catch (error) {
-      await lease.close();
-      throw error;
+      // A caller may be allowed to write, but not to read the status or open another lease.
+      if (!["denied", "unauthenticated", "quota_exceeded"].includes(ours(error).code)) throw error;
+    } finally {
+      if (!lease.path) await lease.close();
+    }
+
+    if (!lease.path) {
+      this.#noLeaseUntil = now() + 10_000;
+      return;
     }
     const timer = setTimeout(() => lease.close(), Math.min(LEASE_MS, lease.ttl / 2)).unref();
     lease.onCancel.add(() => clearTimeout(timer));

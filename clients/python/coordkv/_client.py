@@ -61,7 +61,7 @@ class Client(Closing):
         session_ttl: float = 15,
     ) -> None:
         _check_seconds("timeout", timeout, 0.1)
-        _check_seconds("session_ttl", session_ttl, 1)
+        _check_seconds("session_ttl", session_ttl, 0.1)
         self._transport = Transport(Settings(endpoints, token, tls), timeout, session_ttl)
         self._scope = self._transport.root
         self._writer = Writer(self._transport)
@@ -108,9 +108,14 @@ class Client(Closing):
         fence: Grant = UNGUARDED,
     ) -> Node:
         """Creates a node, or raises node_exists. `sequence` appends the next number to the path."""
-        create = {"op": "create", "path": path, "sequence": sequence, "parents": parents}
-        [created] = self.txn([{**create, "data": data}], fence=fence)
-        return Node(created["path"], to_bytes(data), created["stat"]["etag"])
+        method, target, headers = "PUT", _node(path), {"if-none-match": "*"}
+        if sequence:
+            parent, _, prefix = path.rpartition("/")
+            method, target, headers = "POST", url(_node(parent or "/"), sequence=prefix), {}
+
+        target, data = url(target, parents=parents or None), to_bytes(data)
+        node = self.request(method, target, body=data, headers=headers, fence=fence)
+        return Node(node["path"], data, node["stat"]["etag"])
 
     def delete(
         self,
@@ -216,7 +221,7 @@ class Client(Closing):
         """Calls `job` for each item until the client is closed. An exception fails the attempt."""
         request = Request("POST", f"/v1/queues/{escape_name(queue)}/receive", wait=ITEM_WAIT)
         holder = Holder(self._transport, Item, f"queue {queue}", request)
-        _recipes.work(holder, self._writer, synchronous(job))
+        _recipes.work(holder, synchronous(job))
 
     def request(
         self,
@@ -256,7 +261,7 @@ class Client(Closing):
                 return self._writer.write(request)
             return self._transport.call(self._scope, request)
         except CoordError as error:
-            if error.code != "stale_token" or fence is UNGUARDED:
+            if error.code != "stale_token" or error._of_operation or fence is UNGUARDED:
                 raise
             fence._loss.happen(error.code, error.args[1])
         fence.check()

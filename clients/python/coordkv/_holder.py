@@ -28,7 +28,6 @@ class GrantLease(Lease):
 
     _held: Held | None = None
     _waiting: tuple[int, float] | None = None  # the member that has the request, and since when
-    _interrupted_item = ""  # URL of its release
 
     def __init__(self, transport: Transport, parent: Scope) -> None:
         super().__init__(transport, parent, transport.session_ttl)
@@ -40,6 +39,7 @@ class GrantLease(Lease):
         response = self.transport.send(self, request, patience, member)
         self._waiting = None
         if not response:
+            self.cancelled.wait(sent + 1 - time.monotonic())  # if the poll has ended early
             return None
 
         # A grant renews its lease, but all we know is that it came after the request.
@@ -59,7 +59,7 @@ class GrantLease(Lease):
         with self.mutex:
             if self._held and not self._held.lost.is_set():
                 if isinstance(self._held, Item):
-                    self._interrupted_item = self._held._response["release"]
+                    self.interrupted_item = self._held._response["release"]
                 self._held._loss.happen("closed", "its block has ended, or the client is closed")
             super().cancel()
 
@@ -77,7 +77,7 @@ class GrantLease(Lease):
             held, waiting = self._held, self._waiting
             try:
                 if held and not held.lost.is_set():
-                    deadline = self._renew(held, min(PATIENCE + failures / 2, self.ttl / 4))
+                    deadline = self._renew(held, PATIENCE + failures / 2)
                     if not held.lost.is_set():
                         held._loss.deadline = deadline
                 elif waiting and time.monotonic() > max(probed, waiting[1]) + PROBE_EVERY:
@@ -96,8 +96,6 @@ class GrantLease(Lease):
                     held._loss.happen(error.code, error.args[1])
 
         self.idle.wait(GRACE)
-        if self._interrupted_item:  # closing the lease alone would cost the item an attempt
-            self.release("POST", self._interrupted_item)
 
 
 class Holder(Scope, Generic[H]):
@@ -138,10 +136,26 @@ class Holder(Scope, Generic[H]):
         self._lease.idle.set()
 
         request, left = self._request, max(end - time.monotonic(), 0)
-        if left < request.wait:
-            target = url(request.target, wait=f"{math.ceil(1000 * left)}ms")
-            request = replace(request, target=target, wait=left)
+        if left < request.wait:  # the transport rounds a wait up to whole seconds
+            exact = f"{math.ceil(1000 * left)}ms" if left < 10 else None
+            request = replace(request, target=url(request.target, wait=exact), wait=left)
         return self._lease.acquire(self._kind, self.what, request, patience)
+
+    def report(self, request: Request) -> None:
+        """Sends the result of a job, through any outage. The item's token makes retries safe."""
+        request.headers = self._lease.headers if self._lease else {}
+        backoff, failures = Backoff(self, self.what), 0
+        while True:
+            try:
+                self.transport.send(Scope(), request, PATIENCE + min(failures, 8))
+                return
+            except CoordError as error:
+                if failures and error.code == "not_holder":  # the response to an attempt was lost
+                    return
+                if not error._temporary or self.cancelled.is_set():
+                    raise
+                failures += 1
+                backoff.wait(error)
 
     def release(self) -> None:
         lease, self._lease = self._lease, None

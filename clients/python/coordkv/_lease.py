@@ -6,6 +6,7 @@ import json
 import os
 import socket
 import threading
+import time
 from collections.abc import Callable
 
 from ._errors import CoordError, log
@@ -23,6 +24,7 @@ def process_name() -> str:
 class Lease(Scope):
     """Each lease closes itself, so all close at once, and no signal interrupts a release."""
 
+    interrupted_item = ""  # URL of its release
     _thread: threading.Thread | None = None
 
     def __init__(self, transport: Transport, parent: Scope, ttl: float, end: float = 0) -> None:
@@ -41,15 +43,21 @@ class Lease(Scope):
     def start(self, tend: Callable[[], None]) -> None:
         def run() -> None:
             tend()
-            self.release("DELETE", self.path)
+            self._release()
 
         thread = threading.Thread(target=run, name="coordkv lease", daemon=True)
         thread.start()
         self._thread = thread
 
-    def release(self, method: str, target: str) -> None:
+    def _release(self) -> None:
+        end = time.monotonic() + self.transport.timeout
+        if self.interrupted_item:  # closing the lease alone would cost the item an attempt
+            self._end("POST", self.interrupted_item, end)
+        self._end("DELETE", self.path, end)
+
+    def _end(self, method: str, target: str, end: float) -> None:
         try:
-            self.transport.call(Scope(), Request(method, target, None, self.headers))
+            self.transport.call(Scope(), Request(method, target, None, self.headers), end)
         except CoordError as error:
             if error.code not in ENDED:
                 log.warning("coord: %s is left to expire: %s", target, error._summary)

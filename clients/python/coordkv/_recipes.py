@@ -9,13 +9,12 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any, TypeVar
 
-from ._errors import CoordError, log
+from ._errors import CoordError, GrantLostError, log
 from ._grant import Grant, Held, Item
 from ._holder import Holder
 from ._scope import Backoff, Closing
 from ._transport import Request
 from ._values import escape_name, url
-from ._writer import Writer
 
 T = TypeVar("T")
 
@@ -77,27 +76,25 @@ class Lock(threading.local):
 
 def elect(holder: Holder[Grant], name: str, lead: Callable[[Grant], None]) -> None:
     while not holder.cancelled.is_set():
-        lost = led = False
+        grant = None
         try:
             with hold(holder, name, float("inf")) as grant:
-                try:
-                    lead(grant)
-                finally:
-                    led, lost = True, grant.lost.is_set()
+                lead(grant)
             return
         except CoordError as error:
-            ended = led and (lost or error._temporary or error.code == "not_holder")
+            ended = grant and (error._temporary or isinstance(error, GrantLostError))
             if not ended and not holder.cancelled.is_set():
                 raise
             Backoff(holder, holder.what).wait(error)
 
 
-def work(holder: Holder[Item], writer: Writer, job: Callable[[Item], None]) -> None:
+def work(holder: Holder[Item], job: Callable[[Item], None]) -> None:
     try:
         while True:
             item = holder.acquire()
             try:
-                writer.write(_run(job, item))
+                holder.report(_run(job, item))
+                item._loss.happen("closed", "its job has ended")
             except CoordError as error:
                 holder.check()
                 log.warning("coord: %s may be delivered again: %s", item._what, error._summary)
@@ -114,6 +111,10 @@ def _run(job: Callable[[Item], None], item: Item) -> Request:
     report = Request("DELETE", item._response["ack"])
     try:
         job(item)
+    except SystemExit as error:
+        if error.code:  # no orderly stop, so the attempt counts
+            item._loss.happen("closed", "its job has ended")
+        raise
     except Exception as error:
         if not (item.lost.is_set() and isinstance(error, CoordError)):
             log.warning("coord: %s has failed", item._what, exc_info=True)
@@ -121,7 +122,6 @@ def _run(job: Callable[[Item], None], item: Item) -> Request:
         report = Request("POST", url(report.target.replace("?", "/fail?"), reason=reason))
 
     item.check()  # a job that has seen the loss returns with its work undone
-    item._loss.happen("closed", "its job has ended")
     return report
 
 
@@ -138,10 +138,12 @@ class Registration(Closing):
             raise
 
     def _keep(self, held: Held | None) -> None:
-        backoff = Backoff(self._scope, "a registration")
+        backoff = Backoff(self._scope, self._holder.what)
         while held or not self._scope.cancelled.is_set():
             try:
-                held = held or self._holder.acquire()
+                if not held:
+                    held = self._holder.acquire()
+                    log.warning("coord: registered %s again", self._holder.what)
                 backoff.reset()
                 held.lost.wait()
                 held.check()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import random
 import re
 import ssl
@@ -18,9 +19,10 @@ from ._scope import Scope
 from ._settings import Settings
 
 PATIENCE = 2.0  # seconds of silence; a frozen member accepts connections and never responds
-SLOWEST_UPLOAD = 100_000  # bytes a second
+LARGE_BODY = 1_000_000  # bytes whose upload may take the whole timeout
 MAX_IDLE = 30  # seconds; a NAT may have forgotten an older connection
 POOL_SIZE = 256
+MEMBER_HEADER = "coord-max-state-version"  # tells raw data from the page of another server
 
 
 @dataclass
@@ -98,7 +100,7 @@ class Transport:
         if self._settings.authorization:
             headers.setdefault("authorization", self._settings.authorization)
         if request.wait:  # unlike ?wait, a preference isn't refused above the member's max-poll
-            headers.setdefault("prefer", f"wait={int(request.wait)}")
+            headers.setdefault("prefer", f"wait={math.ceil(request.wait)}")
         if re.search(r"%|//|/\.", path := request.target.partition("?")[0]):
             headers["x-coord-path"] = path  # or a proxy that decodes URLs could change a name
 
@@ -111,7 +113,8 @@ class Transport:
         try:
             scope.sockets.add(sock)
             scope.check()
-            sock.settimeout(patience + request.wait + len(request.body or b"") / SLOWEST_UPLOAD)
+            upload = self.timeout * min(len(request.body or b"") / LARGE_BODY, 1)
+            sock.settimeout(patience + math.ceil(request.wait) + upload)
             # A member refuses a large body before its end, and the response says so.
             with suppress(ConnectionError, ssl.SSLEOFError):
                 target = endpoint.path + request.target
@@ -131,20 +134,26 @@ class Transport:
         return self._parse(endpoint.geturl(), response, body)
 
     def _parse(self, endpoint: str, response: HTTPResponse, body: bytes) -> Any:
-        kind = response.headers.get_content_type()
-        from_member = "coord-max-state-version" in response.headers
-        self.reached = self.reached or from_member
-        if from_member and response.status < 400:
-            return (json.loads(body) if kind == "application/json" else body) if body else None
-
+        status, kind = response.status, response.headers.get_content_type()
         try:
-            problem = json.loads(body)
-            error = CoordError(problem["code"], problem.get("detail", ""), problem.get("hint", ""))
-            error._outcome = problem["outcome"]
-        except (ValueError, KeyError, TypeError):
-            detail = f"{endpoint} responded with {response.status} {response.reason}: {body[:80]!r}"
-            error = unreachable(detail, sent=not 300 <= response.status < 500)
-        error._temporary = response.status in (408, 429, 500, 502, 503, 504)
+            result = json.loads(body) if body and re.search("[/+]json", kind) else body or None
+        except ValueError:
+            raise unreachable(f"{endpoint} responded with broken JSON", sent=True) from None
+
+        fields = result if isinstance(result, dict) else {}
+        if status < 400 and (fields or status == 204 or MEMBER_HEADER in response.headers):
+            self.reached = True
+            return result
+
+        if "code" in fields and "outcome" in fields:
+            self.reached = True
+            detail = ": ".join(filter(None, [fields.get("operation"), fields.get("detail")]))
+            error = CoordError(fields["code"], detail, fields.get("hint", ""))
+            error._outcome, error._of_operation = fields["outcome"], "operation" in fields
+        else:
+            detail = f"{endpoint} responded with {status} {response.reason}: {body[:80]!r}"
+            error = unreachable(detail, sent=not 300 <= status < 500)
+        error._temporary = status in (408, 429) or (status >= 500 and status not in (501, 507))
         raise error
 
     def _connect(self, member: int, patience: float) -> HTTPConnection:

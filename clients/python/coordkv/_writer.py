@@ -13,14 +13,14 @@ import uuid
 from dataclasses import replace
 from typing import Any
 
-from ._errors import CoordError
+from ._errors import CoordError, unreachable
 from ._lease import Lease
 from ._scope import Scope
 from ._transport import Request, Transport
 
 LEASE_SECONDS = 60
 LEASE_KEYS = 10_000
-KEYS_END_WITH_LEASE = 8  # the state version; before it, these leases would fill the cluster
+LEASE_VERSION = 8  # before this state version, keys outlive their lease and would fill the cluster
 
 # The routes that take a key, and mean the same in any session.
 DATA_ROUTE = re.compile(r"/v1/(nodes|txn|counters|config|queues/[^/?]+/(items|failed))\b")
@@ -64,7 +64,7 @@ class Writer:
         self._scope = Scope()  # never cancelled: that would make the outcome of a write unknown
         self._mutex = threading.RLock()
         self._lease: KeyLease | None = None
-        self._next_version_check = 0.0
+        self._no_lease_until = 0.0
 
     def write(self, request: Request, *, again: bool = True) -> Any:
         self._transport.root.check()
@@ -73,7 +73,7 @@ class Writer:
         try:
             headers = {**request.headers, **(lease.headers if lease else {})}
             headers["idempotency-key"] = uuid.uuid4().hex
-            keyed = replace(request, headers=headers, writes=True)
+            keyed = replace(request, headers=headers)
             return self._transport.call(self._scope, keyed, end)
         except CoordError as error:
             # No attempt is in doubt here. In a replaced cluster, the lease's secret is wrong.
@@ -90,25 +90,25 @@ class Writer:
     def _enter(self, end: float) -> KeyLease | None:
         with self._mutex:
             while not (self._lease and self._lease.enter()):
-                if not self._lease and not self._keys_end_with_lease(end):
+                if time.monotonic() < self._no_lease_until:
                     return None
-                self._lease = KeyLease(self._transport, end)
+                if time.monotonic() >= end:
+                    raise unreachable("not sent, because earlier calls got no response")
+                self._open(end)
             return self._lease
 
-    def _keys_end_with_lease(self, end: float) -> bool:
-        if time.monotonic() < self._next_version_check:
-            return False
-
+    def _open(self, end: float) -> None:
+        transport, status = self._transport, Request("GET", "/v1/cluster")
         try:
-            status = self._transport.call(self._transport.root, Request("GET", "/v1/cluster"), end)
-            if status["state_level"] >= KEYS_END_WITH_LEASE:
-                return True
+            known = self._lease is not None
+            if known or transport.call(transport.root, status, end)["state_level"] >= LEASE_VERSION:
+                self._lease = KeyLease(transport, end)
+                return
         except CoordError as error:
-            # A caller without an account may be allowed to write, but not to read the status.
-            if error.code not in ("denied", "unauthenticated"):
+            # A caller may be allowed to write, but not to read the status or open another lease.
+            if error.code not in ("denied", "unauthenticated", "quota_exceeded"):
                 raise
-        self._next_version_check = time.monotonic() + 10
-        return False
+        self._no_lease_until = time.monotonic() + 10
 
 
 def _needs_own_session(request: Request) -> bool:
