@@ -25,9 +25,6 @@ func TestLanguagesTogether(t *testing.T) {
 	}
 	m.operate("PUT", "/v1/queues/shared?max_attempts=1000&retry_delay=0s", "")
 
-	// The checkers can't follow a denied request, and a repeated acknowledgement reads the root.
-	m.desk.admin(t, "rules", "set", "/", "ops=admin", "shared=read")
-
 	ctx, stop := context.WithCancel(t.Context())
 	defer m.running.Wait()
 	defer stop()
