@@ -5,9 +5,5 @@ import globals from "globals";
 export default [
   js.configs.recommended,
   { languageOptions: { ecmaVersion: 2023, globals: globals.nodeBuiltin } },
-  {
-    files: ["docs/examples/websocket.js"],
-    languageOptions: { globals: globals.browser },
-    rules: { "no-unused-vars": ["error", { varsIgnorePattern: "^secret$" }] }, // shown to the reader
-  },
+  { files: ["docs/examples/websocket.js"], languageOptions: { globals: globals.browser } },
 ];

@@ -22,7 +22,7 @@ export const problems = new WeakMap();
 
 /** @param {string} detail */
 export function unreachable(detail, sent = false) {
-  const hint = "Check the endpoints and TLS with `coord status`.";
+  const hint = "Check COORD_ENDPOINTS, and for TLS COORD_CACERT, with `coord status`.";
   const error = new CoordError("unreachable", detail, hint);
   temporary.add(error);
   problems.set(error, { outcome: sent ? "unknown" : "refused" });

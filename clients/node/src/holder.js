@@ -94,6 +94,8 @@ class GrantLease extends Lease {
 export class Holder extends Scope {
   /** @type {GrantLease | undefined} */
   #lease;
+  /** @type {GrantLease | undefined} */
+  #previous;
 
   /**
    * @param {Transport} transport @param {string} what @param {Request} request
@@ -139,6 +141,8 @@ export class Holder extends Scope {
       this.#lease = new GrantLease(this.transport, this, GRACE);
       await this.#lease.open(this.transport.settings.sessionTtl);
       void this.#lease.tend();
+      // Otherwise we would wait for our own old grant.
+      if (this.#previous?.leftOver) await this.#previous.release();
     }
     this.#lease.leave();
 
@@ -175,5 +179,6 @@ export class Holder extends Scope {
     this.#lease = undefined;
     lease?.leave();
     await lease?.close();
+    if (lease?.path) this.#previous = lease;
   }
 }

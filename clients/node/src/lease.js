@@ -1,6 +1,6 @@
 // Opening and closing a lease.
 import { hostname } from "node:os";
-import { ignoring } from "./errors.js";
+import { ours } from "./errors.js";
 import { Scope, now } from "./scope.js";
 import { milliseconds, toJson } from "./values.js";
 
@@ -14,6 +14,7 @@ export class Lease extends Scope {
   headers = {};
   users = 0; // blocks or writes that rely on the lease
   interruptedItem = ""; // URL of its release
+  leftOver = false; // it couldn't be closed
   #grace = new Scope();
   /** @type {Promise<void> | undefined} */
   #closed;
@@ -47,25 +48,31 @@ export class Lease extends Scope {
 
   close() {
     this.cancel();
-    this.#closed ??= this.#end().then(() => super.close());
+    this.#closed ??= this.#close();
     return this.#closed;
   }
 
-  async #end() {
+  async #close() {
     if (this.users) await this.#grace.sleep(this.graceMs);
+    await this.release();
+    await super.close();
+  }
 
+  async release() {
     const end = now() + this.transport.settings.timeout;
     // Closing the lease alone would cost the item an attempt.
-    if (this.interruptedItem) await this.#release("POST", this.interruptedItem, end);
-    if (this.path) await this.#release("DELETE", this.path, end);
+    if (this.interruptedItem) await this.#end("POST", this.interruptedItem, end);
+    if (this.path) await this.#end("DELETE", this.path, end);
   }
 
   /** @param {string} method @param {string} target @param {number} end */
-  #release(method, target, end) {
-    const { warn } = this.transport.settings;
-    return this.transport
-      .call(new Scope(), { method, target, headers: this.headers }, end)
-      .catch(ignoring(...ENDED))
-      .catch(({ message }) => warn(`${target} is left to expire: ${message}`));
+  async #end(method, target, end) {
+    try {
+      await this.transport.call(new Scope(), { method, target, headers: this.headers }, end);
+    } catch (error) {
+      if (ENDED.includes(ours(error).code)) return;
+      this.leftOver = true;
+      this.transport.settings.warn(`a lease is left to expire: ${ours(error).message}`);
+    }
   }
 }

@@ -1,15 +1,14 @@
 // Requests over HTTP: connections, the change of members, and retries.
-import http from "node:http";
-import https from "node:https";
-import tls from "node:tls";
 import { CoordError, OutcomeUnknownError, ours } from "./errors.js";
 import { problems, temporary, unreachable } from "./errors.js";
+import { Pool } from "./pool.js";
 import { Scope, now } from "./scope.js";
+
+/** @import * as http from "node:http" */
 
 export const PATIENCE = 2000; // of silence; a frozen member accepts connections and never responds
 const LARGE_BODY = 1_000_000; // bytes whose upload may take the whole timeout
 const MEMBER_HEADER = "coord-max-state-version"; // tells raw data from the page of another server
-const POOL = { keepAlive: true, timeout: 30_000 }; // a NAT may have forgotten an older connection
 
 /**
  * @typedef {object} Request
@@ -25,16 +24,12 @@ export class Transport {
   root = new Scope();
   member = 0; // index of the endpoint in use
   reached = false; // some member has responded, so the settings are right
-  #plain = new http.Agent(POOL);
-  #secure = new https.Agent(POOL);
+  #pools;
 
   /** @param {import("./settings.js").Settings} settings */
   constructor(settings) {
     this.settings = settings;
-    Object.assign(this.#secure, {
-      createConnection: (/** @type {tls.ConnectionOptions} */ options) =>
-        tls.connect({ ...options, secureContext: settings.tls() }).setNoDelay(),
-    });
+    this.#pools = settings.endpoints.map(({ secure }) => new Pool(settings, secure));
   }
 
   /** Tries the members in turn until `end`. @param {Scope} scope @param {Request} request */
@@ -87,6 +82,9 @@ export class Transport {
       if (error.code === "unauthenticated" && this.settings.reloadToken() !== authorization) {
         return this.send(scope, request, patience, member);
       }
+      if (error.code === "unauthenticated" && !authorization) {
+        error.hint = "Set COORD_TOKEN or COORD_TOKEN_FILE.";
+      }
       if (temporary.has(error) && this.member === member && !scope.cancelled) {
         this.member = (member + 1) % endpoints.length;
       }
@@ -98,8 +96,8 @@ export class Transport {
    * @param {Scope} scope @param {Request} request @param {number} patience @param {number} member
    * @returns {Promise<[http.IncomingMessage, Buffer]>}
    */
-  #exchange(scope, { method, target, body, wait = 0, ...request }, patience, member) {
-    const { whole, secure, host, port, prefix } = this.settings.endpoints[member];
+  async #exchange(scope, { method, target, body, wait = 0, ...request }, patience, member) {
+    const { whole, host, port, prefix } = this.settings.endpoints[member];
     const [path] = target.split("?");
     const headers = { ...request.headers };
     if (this.settings.authorization) headers.authorization ??= this.settings.authorization;
@@ -109,33 +107,29 @@ export class Transport {
     // Without this header, a proxy that decodes URLs could change a name.
     if (/%|\/\/|\/\./.test(path)) headers["x-coord-path"] = path;
 
-    return new Promise((resolve, reject) => {
-      const agent = secure ? this.#secure : this.#plain;
-      const options = { agent, host, port, method, headers, path: prefix + target };
-      const outgoing = (secure ? https : http).request(options);
-      let sent = false;
-      const fail = (/** @type {NodeJS.ErrnoException} */ error) =>
-        reject(unreachable(`${whole}: ${error.message || error.code}`, sent));
+    const { timeout } = this.settings;
+    /** @param {NodeJS.ErrnoException} error @param {boolean} sent */
+    const failed = (error, sent) => unreachable(`${whole}: ${error.message || error.code}`, sent);
+    const options = { host, port, method, headers, path: prefix + target };
+    const outgoing = await this.#pools[member]
+      .take(options, Math.min(patience, Math.max(PATIENCE, timeout / 2)))
+      .catch((error) => Promise.reject(error instanceof TypeError ? error : failed(error, false)));
+    if (scope.cancelled) outgoing.destroy();
+    scope.check();
+    if (outgoing.destroyed) throw unreachable(`${whole}: the connection was closed`);
 
-      // After a blocked event loop, timers run before the responses that have come meanwhile.
+    return new Promise((resolve, reject) => {
+      const fail = (/** @type {Error} */ error) => reject(failed(error, true));
       const abort = () => outgoing.destroy(new Error("no response in time"));
-      const expire = () => setImmediate(abort);
-      let timer = setTimeout(expire, Math.min(patience, this.settings.timeout / 2));
-      const connected = () => {
-        sent = true;
-        clearTimeout(timer);
-        const upload = this.settings.timeout * Math.min((body?.length ?? 0) / LARGE_BODY, 1);
-        timer = setTimeout(expire, patience + 1000 * Math.ceil(wait / 1000) + upload);
-      };
+      const upload = timeout * Math.min((body?.length ?? 0) / LARGE_BODY, 1);
+      const silence = patience + 1000 * Math.ceil(wait / 1000) + upload;
+      // After a blocked event loop, timers run before the responses that have come meanwhile.
+      const timer = setTimeout(() => setImmediate(abort), silence);
 
       scope.onCancel.add(abort);
       outgoing.on("error", fail).on("close", () => {
         clearTimeout(timer);
         scope.onCancel.delete(abort);
-      });
-      outgoing.on("socket", (socket) => {
-        if (socket.connecting) socket.once(secure ? "secureConnect" : "connect", connected);
-        else connected();
       });
       outgoing.on("response", (response) => {
         const chunks = /** @type {Buffer[]} */ ([]);
@@ -170,9 +164,11 @@ export class Transport {
       const detail = [result.operation, result.detail].filter(Boolean).join(": ");
       error = new CoordError(result.code, detail, result.hint);
       problems.set(error, result);
+    } else if (status === 413) {
+      error = new CoordError("too_large", `the proxy at ${endpoint} refuses a body of this size`);
     } else {
-      const text = JSON.stringify(body.toString("utf8", 0, 80));
-      const detail = `${endpoint} responded with ${status} ${statusMessage}: ${text}`;
+      const text = /html/.test(`${headers["content-type"]}`) ? "" : `${body}`.slice(0, 80).trim();
+      const detail = `${endpoint} didn't respond as coord does: ${status} ${text || statusMessage}`;
       error = unreachable(detail, status < 300 || status >= 500);
     }
     const mayPass = status >= 500 ? ![501, 507].includes(status) : [408, 429].includes(status);
@@ -183,9 +179,6 @@ export class Transport {
 
   async close() {
     await this.root.close();
-    for (const agent of [this.#plain, this.#secure]) {
-      agent.maxFreeSockets = 0; // for the writes that are still in progress
-      for (const socket of Object.values(agent.freeSockets).flat()) socket?.destroy();
-    }
+    for (const pool of this.#pools) pool.close();
   }
 }

@@ -1,34 +1,51 @@
-// The limit on a program's concurrent calls. Without it, one Promise.all could open connections
-// until none is left for the renewal of a lock.
+// Limits on what runs at once.
 import { ours, temporary, unreachable } from "./errors.js";
 import { now } from "./scope.js";
 
-export class Turns {
-  #free = 64;
+export class Semaphore {
   /** @type {((value?: unknown) => void)[]} */
   #waiting = [];
+
+  /** @param {number} free */
+  constructor(free) {
+    this.free = free;
+  }
+
+  /** @template T @param {() => Promise<T>} task */
+  async run(task) {
+    if (this.free-- <= 0) await new Promise((resolve) => this.#waiting.push(resolve));
+    try {
+      return await task();
+    } finally {
+      this.free++;
+      this.#waiting.shift()?.();
+    }
+  }
+}
+
+/** Without turns, one Promise.all could open connections until none is left for a renewal. */
+export class Turns {
+  #calls = new Semaphore(64);
   #progress = 0; // when a call was last answered
 
   /**
    * The wait for a turn counts towards the timeout only while no call is answered.
    * @param {number} timeout @param {(end: number) => Promise<any>} call
    */
-  async run(timeout, call) {
+  run(timeout, call) {
     const began = now();
-    if (this.#free-- <= 0) await new Promise((resolve) => this.#waiting.push(resolve));
-
-    try {
+    return this.#calls.run(async () => {
       const end = Math.max(began, this.#progress) + timeout;
       if (now() >= end) throw unreachable("not sent, because earlier calls got no response");
-      const result = await call(end);
-      this.#progress = now();
-      return result;
-    } catch (error) {
-      if (!temporary.has(ours(error))) this.#progress = now();
-      throw error;
-    } finally {
-      this.#free++;
-      this.#waiting.shift()?.();
-    }
+
+      try {
+        const result = await call(end);
+        this.#progress = now();
+        return result;
+      } catch (error) {
+        if (!temporary.has(ours(error))) this.#progress = now();
+        throw error;
+      }
+    });
   }
 }

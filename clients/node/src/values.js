@@ -10,7 +10,8 @@ export function demand(valid, rule, value) {
 
 /** A misspelt guard would protect nothing. @param {object} options @param {string[]} names */
 export function allow(options, ...names) {
-  demand(options && typeof options === "object", "the options must be an object", options);
+  const isObject = options && typeof options === "object" && !Array.isArray(options);
+  demand(isObject, `the options must be an object with ${names.join(", ")}`, options);
   for (const name of Object.keys(options)) {
     demand(names.includes(name), `the options are ${names.join(", ")}`, name);
   }
@@ -59,7 +60,7 @@ export function escapePath(path) {
 
 /** @param {string} name */
 export function escapeName(name) {
-  demand(typeof name === "string" && name, "a name must be a string that isn't empty", name);
+  demand(typeof name === "string" && name, "a name or id must be a non-empty string", name);
   return encodeURIComponent(name);
 }
 
@@ -70,6 +71,7 @@ export function escapeName(name) {
 export function url(path, query) {
   for (const [name, values] of Object.entries(query)) {
     for (const value of [values ?? []].flat()) {
+      demand(typeof value !== "object", `${name} must be a string or a number`, value);
       path += (path.includes("?") ? "&" : "?") + encodeURIComponent(name);
       if (value !== true) path += `=${encodeURIComponent(value)}`;
     }

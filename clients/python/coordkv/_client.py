@@ -157,7 +157,9 @@ class Client(Closing):
 
         After `wait` seconds without the lock, it raises lock_held. Locks aren't reentrant.
         """
-        _check_seconds("wait", 0 if wait is None else wait, 0)
+        if wait is not None and wait != math.inf:
+            _check_seconds("wait", wait, 0)
+
         target = url(f"/v1/locks/{escape_name(name)}", owner=process_name())
         request = Request("POST", target, wait=LOCK_WAIT)
         holder = partial(Holder, self._transport, Grant, f"lock {name}", request)

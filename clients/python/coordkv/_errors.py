@@ -33,6 +33,7 @@ class GrantLostError(CoordError):
 
 
 def unreachable(detail: str, *, sent: bool = False) -> CoordError:
-    error = CoordError("unreachable", detail, "Check the endpoints and TLS with `coord status`.")
+    hint = "Check COORD_ENDPOINTS, and for TLS COORD_CACERT, with `coord status`."
+    error = CoordError("unreachable", detail, hint)
     error._temporary, error._outcome = True, "unknown" if sent else "refused"
     return error

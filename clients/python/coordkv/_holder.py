@@ -107,6 +107,7 @@ class Holder(Scope, Generic[H]):
         self.what = what
         self._kind, self._request = kind, request
         self._lease: GrantLease | None = None
+        self._previous: GrantLease | None = None
 
     def acquire(self, wait: float = math.inf) -> H:
         began = time.monotonic()
@@ -134,6 +135,9 @@ class Holder(Scope, Generic[H]):
     def _attempt(self, end: float, patience: float) -> H | None:
         self._lease = self._lease or GrantLease(self.transport, self)
         self._lease.idle.set()
+        if self._previous and self._previous.left_over:  # or we would wait for our own old grant
+            self._previous.release()
+        self._previous = None
 
         request, left = self._request, max(end - time.monotonic(), 0)
         if left < request.wait:  # the transport rounds a wait up to whole seconds
@@ -162,3 +166,4 @@ class Holder(Scope, Generic[H]):
         if lease:
             lease.idle.set()
             lease.close()
+            self._previous = lease

@@ -25,6 +25,7 @@ class Lease(Scope):
     """Each lease closes itself, so all close at once, and no signal interrupts a release."""
 
     interrupted_item = ""  # URL of its release
+    left_over = False  # it couldn't be closed
     _thread: threading.Thread | None = None
 
     def __init__(self, transport: Transport, parent: Scope, ttl: float, end: float = 0) -> None:
@@ -43,13 +44,13 @@ class Lease(Scope):
     def start(self, tend: Callable[[], None]) -> None:
         def run() -> None:
             tend()
-            self._release()
+            self.release()
 
         thread = threading.Thread(target=run, name="coordkv lease", daemon=True)
         thread.start()
         self._thread = thread
 
-    def _release(self) -> None:
+    def release(self) -> None:
         end = time.monotonic() + self.transport.timeout
         if self.interrupted_item:  # closing the lease alone would cost the item an attempt
             self._end("POST", self.interrupted_item, end)
@@ -60,7 +61,8 @@ class Lease(Scope):
             self.transport.call(Scope(), Request(method, target, None, self.headers), end)
         except CoordError as error:
             if error.code not in ENDED:
-                log.warning("coord: %s is left to expire: %s", target, error._summary)
+                self.left_over = True
+                log.warning("coord: a lease is left to expire: %s", error._summary)
 
     def join(self) -> None:
         if self._thread:  # the limit is for a signal handler, which may block that thread

@@ -22,7 +22,8 @@ T = TypeVar("T")
 def synchronous(function: Callable[[T], object]) -> Callable[[T], None]:
     """Refuses a function whose call does no work: a worker would acknowledge items undone."""
     problem = f"{function!r} must be a plain function, without async or yield"
-    if not callable(function) or inspect.iscoroutinefunction(function):
+    lazy = inspect.iscoroutinefunction(function) or inspect.isgeneratorfunction(function)
+    if lazy or not callable(function):
         raise TypeError(problem)
 
     def call(argument: T) -> None:

@@ -8,20 +8,18 @@ import random
 import re
 import ssl
 import time
-from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass, field
-from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
+from http.client import HTTPException, HTTPResponse
 from typing import Any
 
 from ._errors import CoordError, OutcomeUnknownError, unreachable
+from ._pool import Pool
 from ._scope import Scope
 from ._settings import Settings
 
 PATIENCE = 2.0  # seconds of silence; a frozen member accepts connections and never responds
 LARGE_BODY = 1_000_000  # bytes whose upload may take the whole timeout
-MAX_IDLE = 30  # seconds; a NAT may have forgotten an older connection
-POOL_SIZE = 256
 MEMBER_HEADER = "coord-max-state-version"  # tells raw data from the page of another server
 
 
@@ -42,9 +40,7 @@ class Transport:
         self.member = 0  # index of the endpoint in use
         self.reached = False  # some member has responded, so the settings are right
         self._settings = settings
-        self._pools: list[deque[tuple[HTTPConnection, float]]] = [
-            deque() for _ in settings.endpoints
-        ]
+        self._pools = [Pool(settings, endpoint) for endpoint in settings.endpoints]
 
     def call(self, scope: Scope, request: Request, end: float = 0) -> Any:
         """Tries the members in turn until `end`, or for the client's timeout."""
@@ -90,6 +86,8 @@ class Transport:
         except CoordError as error:
             if error.code == "unauthenticated" and self._settings.reload_token() != authorization:
                 return self.send(scope, request, patience, member)
+            if error.code == "unauthenticated" and not authorization:
+                error.hint = "Set COORD_TOKEN or COORD_TOKEN_FILE."
             if error._temporary and self.member == member and not scope.cancelled.is_set():
                 self.member = (member + 1) % len(self._pools)
             raise
@@ -105,7 +103,7 @@ class Transport:
             headers["x-coord-path"] = path  # or a proxy that decodes URLs could change a name
 
         try:
-            connection = self._connect(member, patience)
+            connection = self._pools[member].take(min(patience, max(PATIENCE, self.timeout / 2)))
         except OSError as error:
             raise unreachable(f"{endpoint.geturl()}: {error}") from None
 
@@ -121,13 +119,13 @@ class Transport:
                 connection.request(request.method, target, request.body, headers)
             response = connection.getresponse()
             body = response.read()
-            reusable = not response.will_close and len(self._pools[member]) < POOL_SIZE
+            reusable = not response.will_close
         except (OSError, HTTPException) as error:
             raise unreachable(f"{endpoint.geturl()}: {error}", sent=True) from None
         finally:
             scope.sockets.discard(sock)
             if reusable and not scope.cancelled.is_set() and not self.root.cancelled.is_set():
-                self._pools[member].append((connection, time.monotonic()))
+                self._pools[member].put(connection)
             else:
                 connection.close()
 
@@ -150,42 +148,16 @@ class Transport:
             detail = ": ".join(filter(None, [fields.get("operation"), fields.get("detail")]))
             error = CoordError(fields["code"], detail, fields.get("hint", ""))
             error._outcome, error._of_operation = fields["outcome"], "operation" in fields
+        elif status == 413:
+            error = CoordError("too_large", f"the proxy at {endpoint} refuses a body of this size")
         else:
-            detail = f"{endpoint} responded with {status} {response.reason}: {body[:80]!r}"
+            text = body[:80].decode(errors="replace").strip() if kind == "text/plain" else ""
+            detail = f"{endpoint} didn't respond as coord does: {status} {text or response.reason}"
             error = unreachable(detail, sent=not 300 <= status < 500)
         error._temporary = status in (408, 429) or (status >= 500 and status not in (501, 507))
         raise error
 
-    def _connect(self, member: int, patience: float) -> HTTPConnection:
-        with suppress(IndexError):
-            while True:
-                connection, since = self._pools[member].pop()
-                if time.monotonic() - since < MAX_IDLE and _is_open(connection):
-                    return connection
-                connection.close()
-
-        endpoint = self._settings.endpoints[member]
-        if endpoint.scheme == "https":
-            connection = HTTPSConnection(endpoint.netloc, context=self._settings.tls())
-        else:
-            connection = HTTPConnection(endpoint.netloc)
-        connection.timeout = min(patience, max(PATIENCE, self.timeout / 2))
-        connection.connect()
-        return connection
-
     def close(self) -> None:
         self.root.close()
         for pool in self._pools:
-            with suppress(IndexError):
-                while True:
-                    pool.pop()[0].close()
-
-
-def _is_open(connection: HTTPConnection) -> bool:
-    """A write on a connection that the member has closed would have an unknown outcome."""
-    try:
-        connection.sock.settimeout(0)
-        connection.sock.recv(1)
-    except OSError as error:
-        return isinstance(error, (BlockingIOError, ssl.SSLWantReadError))
-    return False
+            pool.close_idle(0)

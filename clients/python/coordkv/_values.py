@@ -58,6 +58,9 @@ def to_bytes(data: bytes | str) -> bytes:
 
 
 def encode_data(operation: Mapping[str, Any]) -> Json:
+    if not isinstance(operation, Mapping):
+        raise TypeError("operations and checks must be lists of dicts")
+
     fields = dict(operation)
     if fields.get("if_match", "") is None:  # the member would take null for "no condition"
         raise TypeError("if_match must be the etag of a node, not None")
@@ -86,7 +89,7 @@ def escape_path(path: str) -> str:
 
 def escape_name(name: str) -> str:
     if not isinstance(name, str) or not name:
-        raise ValueError(f"a name must be a str that isn't empty, not {name!r}")
+        raise ValueError(f"a name or id must be a str that isn't empty, not {name!r}")
     return quote(name, safe="")
 
 
@@ -95,6 +98,8 @@ def url(path: str, /, **query: object) -> str:
     for name, values in query.items():
         for value in values if isinstance(values, (list, tuple)) else [values]:
             if value is not None:
+                if not isinstance(value, (str, int, float)):
+                    raise TypeError(f"{name} must be a str or a number, not {value!r}")
                 text = "false" if value is False else quote(str(value), safe="")
                 path += ("&" if "?" in path else "?") + quote(name)
                 path += "" if value is True else f"={text}"
