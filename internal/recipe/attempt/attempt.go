@@ -78,7 +78,7 @@ func InTurn(ctx context.Context, c recipe.Conn, thing string, plan func() ([]op.
 			return nil, planErr
 		}
 		res, err = c.Do(ctx, &op.Txn{Then: ops})
-		if refused && failedAsNever(err) {
+		if refused && isNever(err) {
 			return nil, no.Err
 		}
 		if Repeats(c) && isNever(err) { // a retry must not act on a later state
@@ -125,7 +125,7 @@ func Once(ctx context.Context, c recipe.Conn, txn *op.Txn, refusal, earlier erro
 		txn, earlier = &op.Txn{Then: never}, refusal
 	}
 	res, err := c.Do(ctx, txn)
-	if isNever(err) || (refusal != nil && failedAsNever(err)) {
+	if isNever(err) {
 		return nil, earlier
 	}
 	return res, err
@@ -146,7 +146,7 @@ func Excuse(ctx context.Context, c recipe.Conn, err error, code op.Code) error {
 		switch {
 		case stored == nil:
 			last = nil
-		case failedAsNever(stored):
+		case isNever(stored):
 			return last
 		case moved(stored) || (e != nil && e.Code == op.QuotaExceeded):
 			last = err
@@ -168,13 +168,6 @@ var never = []op.Op{&op.Check{Path: op.Root, If: op.Cond{Absent: true}}}
 func isNever(err error) bool {
 	e, ok := errors.AsType[*op.Error](err)
 	return ok && e.Code == op.NodeExists && e.Outcome == op.Decided && e.Path == op.Root
-}
-
-// failedAsNever is isNever for a caller that has just sent never. That fails with Denied if the
-// caller may not read the root. isNever can't accept this code, because a real write gets it too.
-func failedAsNever(err error) bool {
-	e, ok := errors.AsType[*op.Error](err)
-	return isNever(err) || (ok && e.Code == op.Denied && e.Path == op.Root)
 }
 
 // moved reports whether a transaction failed because of a concurrent write.
