@@ -171,7 +171,7 @@ func (n *Namespace) write(r *op.Request, o op.Op) op.Result {
 		return n.txn(r, x)
 	case *op.OpenSession:
 		return n.open(r, x)
-	case *op.SetAccount, *op.AddToken, *op.RemoveToken, *op.ClearHistory: // they take a zxid; there is no access control
+	case *op.SetAccount, *op.AddToken, *op.RemoveToken, *op.SetRule, *op.ClearHistory: // they take a zxid; there is no access control
 		return op.Result{}
 	case *op.SetMember, *op.RemoveMember, *op.TakeSeat: // they take a zxid; Membership checks their effect
 		return op.Result{}

@@ -23,7 +23,7 @@ import (
 //	Client           creates a client; the option ca is a file for the option tls
 //	show             returns the object's fields
 //	next             returns the next event of a watch, or null at its end
-//	end [FAILURE]    lets the block of a grant return, or raise an error
+//	end [FAILURE]    lets the block of a grant return, or raise an error; Python exits with a number
 //	lost             waits until a grant signals its loss
 //	pause            stops the process, and checks the grant as its first step after SIGCONT
 //	stall FIFO       Node: blocks the event loop while it reads the pipe, and checks the grant

@@ -61,22 +61,10 @@ func (m *mixedRun) readLog() {
 		}
 		entry := check.Entry{Index: e.GetIndex(), Term: e.GetTerm(), Change: e.GetType() != raftpb.EntryNormal}
 		if !entry.Change && len(e.GetData()) > 0 {
-			entry.Data = withoutRules(e.GetData())
+			entry.Data = e.GetData()
 		}
 		m.history.Log = append(m.history.Log, entry)
 	}
-}
-
-// withoutRules replaces each change of a rule by an operation that only takes a zxid, because the
-// checkers' model has no rules. No request of the run is denied, so they decide nothing.
-func withoutRules(data []byte) []byte {
-	batch := orPanic(op.DecodeBatch(data))
-	for _, r := range batch.Requests {
-		if _, ok := r.Op.(*op.SetRule); ok {
-			r.Op = &op.ClearHistory{Path: op.Root}
-		}
-	}
-	return batch.Append(nil)
 }
 
 // findOwners adds the session and the node of each token, which the libraries don't show.

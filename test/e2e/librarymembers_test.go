@@ -33,6 +33,21 @@ func libraryIdle(s *stage) {
 	worker.granted()
 }
 
+// libraryNoMoreLeases lowers the cluster's limit before the client has a lease for its keys.
+func libraryNoMoreLeases(s *stage) {
+	c, items := s.client(nil), "/v1/queues"+s.dir+"/items"
+	s.write("POST", items, "x")
+	item := c.begin("work", s.name, aBlock).granted()
+
+	s.operate("PUT", "/v1/cluster/limits", `{"sessions":1}`)
+	defer s.operate("PUT", "/v1/cluster/limits", `{"sessions":1000000}`)
+	c.try("lock", s.name, aBlock, named{"wait": 0}).fails("quota_exceeded")
+
+	item.do("end")
+	c.do("set", s.dir, "x")
+	s.awaitList(items, "items", 0)
+}
+
 // libraryFrozenMember freezes the member at which clients hold and wait. Each has its own client,
 // so none profits from another's change of members.
 func libraryFrozenMember(s *stage) {

@@ -139,6 +139,20 @@ func libraryWatch(s *stage) {
 	all.try("next").fails("denied")
 }
 
+// libraryWatchGap reveals a subtree, whose earlier events the watch may have skipped.
+func libraryWatchGap(s *stage) {
+	waiting := s.client(nil).do("watch", s.dir, named{"recursive": true}).begin("next")
+
+	// A member reports that only during a poll.
+	s.await("the watch ends", func() bool {
+		s.operate("PUT", "/v1/rules"+s.dir+"/hidden", `{"acl":[{"scheme":"user","id":"ops","perms":"r"}]}`)
+		s.settle()
+		s.allow(s.dir + "/hidden")
+		return len(waiting.replies) > 0
+	})
+	waiting.next().fails("history_gone")
+}
+
 // libraryDenied shows that every call passes a refusal on, also those that outlast outages.
 func libraryDenied(s *stage) {
 	c := s.client(nil)

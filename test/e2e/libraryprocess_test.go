@@ -82,6 +82,23 @@ func libraryFork(s *stage) {
 	locking.next().expect("result")
 }
 
+// libraryJobExit shows that an item can't end one worker after the other for ever.
+func libraryJobExit(s *stage) {
+	c := s.client(nil)
+	s.operate("PUT", "/v1/queues"+s.dir+"?max_attempts=1000&retry_delay=0s", "")
+	c.do("push", s.name, "x")
+
+	worker := c.begin("work", s.name, aBlock)
+	first := worker.granted()
+	first.do("end", 1)
+	worker.next().raises("SystemExit")
+
+	second := c.begin("work", s.name, aBlock).granted()
+	if second.number("attempts") <= first.number("attempts") {
+		s.t.Errorf("after sys.exit(1), %v; want more attempts than %d", second, first.number("attempts"))
+	}
+}
+
 // libraryBlockedLoop checks a grant before any timer can run. TestLanguagesTogether has SIGSTOP.
 func libraryBlockedLoop(s *stage) {
 	fifo := filepath.Join(s.t.TempDir(), "fifo")

@@ -60,6 +60,36 @@ func libraryBrokenLock(s *stage) {
 	c.do("get", s.dir).is(dict{"data": "b:"})
 }
 
+// libraryFailedCheck gets stale_token for a check, which says nothing about the fence.
+func libraryFailedCheck(s *stage) {
+	c := s.client(nil)
+	locking := c.begin("lock", s.name, aBlock)
+	grant := locking.granted()
+
+	ops := []dict{{"op": "set", "path": s.dir, "data": "x"}}
+	stale := dict{"op": "holder", "dir": s.name, "token": fmt.Sprint(grant.number("token") - 1)}
+	c.try("txn", ops, named{"fence": grant, "checks": []dict{stale}}).fails("stale_token").raises("CoordError")
+
+	c.do("txn", ops, named{"fence": grant})
+	grant.do("end")
+	locking.next().expect("result")
+}
+
+// libraryInnerLock lets a leader fail with the error of a lock that it has lost.
+func libraryInnerLock(s *stage) {
+	c := s.client(nil)
+	campaign := c.begin("elect", s.name, aBlock)
+	term := campaign.granted()
+
+	locking := c.begin("lock", s.name, aBlock)
+	grant := locking.granted()
+	s.breakLock(grant)
+	grant.do("end", c.try("set", s.dir, "x", named{"fence": grant}).expect("error"))
+
+	term.do("end", locking.next().expect("error"))
+	campaign.granted()
+}
+
 // libraryCutOff withholds all responses from a leader, so only its own deadline can stop it.
 func libraryCutOff(s *stage) {
 	var cut atomic.Bool

@@ -1,7 +1,9 @@
 package e2e
 
 import (
+	"bytes"
 	"crypto/tls"
+	"encoding/json"
 	"io"
 	"log"
 	"net"
@@ -17,6 +19,8 @@ import (
 type relay struct {
 	url         string
 	connections atomic.Int64
+	refusal     atomic.Pointer[func(*http.Request) int]
+	onHandshake atomic.Pointer[func()] // runs while the client waits for the certificate
 }
 
 // startRelay shows each response to pass. If that returns false, it closes the connection instead.
@@ -38,9 +42,25 @@ func (s *stage) startRelay(p *process, pass func(*http.Response) bool) *relay {
 		panic(http.ErrAbortHandler)
 	}
 
+	serve := http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		if refusal := r.refusal.Load(); refusal != nil {
+			if status := (*refusal)(request); status != 0 {
+				http.Error(w, "a page of the proxy", status)
+				return
+			}
+		}
+		forward.ServeHTTP(w, request)
+	})
+
 	dir := filepath.Join(s.certs, p.name)
-	server := httptest.NewUnstartedServer(http.StripPrefix(prefix, forward))
+	server := httptest.NewUnstartedServer(http.StripPrefix(prefix, serve))
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{orPanic(tls.LoadX509KeyPair(dir+"/tls.crt", dir+"/tls.key"))}}
+	server.TLS.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		if hook := r.onHandshake.Load(); hook != nil {
+			(*hook)()
+		}
+		return nil, nil
+	}
 	server.Config.ErrorLog = quiet
 	server.Config.ConnState = func(_ net.Conn, state http.ConnState) {
 		if state == http.StateNew {
@@ -54,6 +74,11 @@ func (s *stage) startRelay(p *process, pass func(*http.Response) bool) *relay {
 	return r
 }
 
+// refuse lets the relay respond by itself. Only requests with the status 0 reach the member.
+func (r *relay) refuse(status func(*http.Request) int) { r.refusal.Store(&status) }
+
+func (r *relay) reopen() { r.refusal.Store(nil) }
+
 // relayed returns a client whose only endpoint is a new relay.
 func (s *stage) relayed(pass func(*http.Response) bool) (reply, *relay) {
 	r := s.startRelay(s.members[0], pass)
@@ -61,3 +86,21 @@ func (s *stage) relayed(pass func(*http.Response) bool) (reply, *relay) {
 }
 
 func passAll(*http.Response) bool { return true }
+
+// replaceField changes a field of a successful response for this path. It reports whether the
+// response is fit to pass.
+func replaceField(r *http.Response, path, field string, value any) bool {
+	if r.Request.URL.Path != path || r.StatusCode >= 300 {
+		return true
+	}
+	defer r.Body.Close()
+
+	var fields dict
+	if json.NewDecoder(r.Body).Decode(&fields) != nil {
+		return false
+	}
+	fields[field] = value
+	r.Body = io.NopCloser(bytes.NewReader(orPanic(json.Marshal(fields))))
+	r.Header.Del("Content-Length")
+	return true
+}

@@ -117,6 +117,14 @@ func (s *stage) awaitList(path, field string, n int) {
 	})
 }
 
+func (s *stage) awaitLeaseEnd(id any) {
+	s.t.Helper()
+	s.await(fmt.Sprint("the lease ", id, " has ended"), func() bool {
+		status, _, _ := s.desk.do(s.t.Context(), "GET", fmt.Sprint("/v1/leases/", id), "", bearer(s.ops))
+		return status == http.StatusNotFound || status == http.StatusGone
+	})
+}
+
 func (s *stage) await(what string, done func() bool) {
 	s.t.Helper()
 	for end := time.Now().Add(2 * slowest); !done(); time.Sleep(50 * time.Millisecond) { // polls other processes

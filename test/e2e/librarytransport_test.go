@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/coord-kv/coord/test/testenv"
 )
@@ -73,6 +74,36 @@ func libraryConnections(s *stage) {
 			c.do("get", s.dir+"/missing")
 		}
 		return relay.connections.Load() == before
+	})
+}
+
+// libraryHandshakes stalls the handshakes of a burst of locks. It counts only for a second, because
+// after two a client gives up a handshake, and begins another.
+func libraryHandshakes(s *stage) {
+	s.await("a burst has several handshakes at once", func() bool {
+		c, relay := s.relayed(passAll)
+		var stalled atomic.Int64
+		end := time.Now().Add(time.Second)
+		relay.onHandshake.Store(new(func() {
+			if left := time.Until(end); left > 0 {
+				stalled.Add(1)
+				<-time.After(left)
+			}
+		}))
+
+		var calls []*driverCall
+		for range 24 {
+			calls = append(calls, c.begin("lock", s.name, aCallback))
+		}
+		for _, call := range calls {
+			call.next().expect("callback")
+			call.next().expect("result")
+		}
+
+		if n := stalled.Load(); n > 8 {
+			s.t.Errorf("%d locks have %d handshakes in progress; want at most 8", len(calls), n)
+		}
+		return stalled.Load() > 1
 	})
 }
 
@@ -193,8 +224,44 @@ func libraryKeys(s *stage) {
 	})
 
 	c.do("close")
-	s.await("the lease of the keys has ended", func() bool {
-		status, _, _ := s.desk.do(s.t.Context(), "GET", fmt.Sprint("/v1/leases/", lease.Load()), "", bearer(s.ops))
-		return status == http.StatusNotFound || status == http.StatusGone
+	s.awaitLeaseEnd(lease.Load())
+}
+
+// libraryKeysReplaced only reports a short ttl, so the old lease can't end by expiry.
+func libraryKeysReplaced(s *stage) {
+	write := s.keyedWriter("/v1/leases", "ttl", "2s")
+	first := write()
+	s.await("a write has another lease", func() bool {
+		lease := write()
+		return lease != "" && lease != first
 	})
+	s.awaitLeaseEnd(first)
+}
+
+func libraryKeysBeforeUpgrade(s *stage) {
+	write := s.keyedWriter("/v1/cluster", "state_level", 7)
+	if lease := write(); lease != "" {
+		s.t.Errorf("at state version 7, a write has the lease %s; want none", lease)
+	}
+}
+
+// keyedWriter starts a client for which a field of a route's responses is replaced. The function
+// makes a write, and returns the lease of its key.
+func (s *stage) keyedWriter(path, field string, value any) func() string {
+	var last atomic.Pointer[http.Request]
+	c, _ := s.relayed(func(r *http.Response) bool {
+		if r.Request.Method == "PUT" {
+			last.Store(r.Request)
+		}
+		return replaceField(r, path, field, value)
+	})
+
+	return func() string {
+		c.do("set", s.dir, "x")
+		header := last.Load().Header
+		if header.Get("Idempotency-Key") == "" {
+			s.t.Error("a write has no Idempotency-Key; want one")
+		}
+		return header.Get("Coord-Session")
+	}
 }

@@ -59,7 +59,7 @@ async function block(call, grant) {
   const ending = new Promise((resolve) => endings.set(grant, resolve));
   reply(call, "block", grant);
   const failure = await ending;
-  if (failure) throw new Error(failure);
+  if (failure) throw failure instanceof Error ? failure : new Error(failure);
 }
 
 function onWarning(message) {

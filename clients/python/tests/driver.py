@@ -26,7 +26,7 @@ output = threading.Lock()
 def encode(value):
     if isinstance(value, bytes):
         return "b:" + value.decode("latin-1")
-    if isinstance(value, Exception):
+    if isinstance(value, BaseException):
         return {"class": type(value).__name__, "message": str(value), **pick(value, "code", "hint")}
     if dataclasses.is_dataclass(value):
         return pick(value, *(field.name for field in dataclasses.fields(value)))
@@ -73,6 +73,10 @@ def block(call, grant):
     ending = endings[id(grant)] = queue.SimpleQueue()
     reply(call, "block", grant)
     failure = ending.get()
+    if isinstance(failure, int):
+        sys.exit(failure)
+    if isinstance(failure, Exception):
+        raise failure
     if failure:
         raise RuntimeError(failure)
 
@@ -131,7 +135,7 @@ VERBS = {
 def attempt(step):
     try:
         return "result", step()
-    except Exception as error:
+    except (Exception, SystemExit) as error:
         return "error", error
 
 

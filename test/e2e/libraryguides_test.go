@@ -1,0 +1,82 @@
+package e2e
+
+import (
+	"net/http"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"sync"
+	"syscall"
+
+	"github.com/coord-kv/coord/test/testenv"
+)
+
+func libraryGuideService(s *stage) {
+	for _, path := range []string{"/config/mailer", "/services/mailer", "/elections/mailer", "/queues/mail"} {
+		s.allow(path)
+	}
+
+	// Otherwise an expiry would hide a missing release.
+	s.operate("PUT", "/v1/cluster/limits", `{"session_min":"1h"}`)
+	defer s.operate("PUT", "/v1/cluster/limits", `{"session_min":"4s"}`)
+	s.settle()
+
+	var leases sync.Map
+	relay := s.startRelay(s.members[0], func(r *http.Response) bool {
+		if id := r.Request.Header.Get("Coord-Session"); id != "" {
+			leases.Store(id, true)
+		}
+		return true
+	})
+	service := s.runGuide(1, "sending hello", "COORD_ENDPOINTS="+relay.url)
+	s.awaitList("/v1/services/mailer", "instances", 1)
+
+	service.Process.Signal(syscall.SIGTERM)
+	s.awaitSuccess(service)
+	s.awaitList("/v1/services/mailer", "instances", 0)
+	for id := range leases.Range {
+		s.awaitLeaseEnd(id)
+	}
+}
+
+func libraryGuideNodes(s *stage) {
+	s.allow("/shop")
+	s.allow("/counters/visits")
+	s.settle()
+
+	s.awaitSuccess(s.runGuide(2, "changed /shop/pool"))
+}
+
+// runGuide starts the program with this index in the language's guide, and waits for its output.
+func (s *stage) runGuide(index int, want string, env ...string) *exec.Cmd {
+	guide := string(orPanic(os.ReadFile("../../docs/" + s.language.name + ".md")))
+	code := regexp.MustCompile("(?s)```(?:python|js)\n(.*?)```").FindAllStringSubmatch(guide, -1)[index][1]
+	args := map[string][]string{"python": {"-c", code}, "node": {"--input-type=module", "-e", code}}
+
+	output := new(liveLog)
+	cmd := exec.CommandContext(s.t.Context(), s.language.program, args[s.language.name]...)
+	cmd.Dir = "../../clients/" + s.language.name // where the import finds the library
+	cmd.Env = append(os.Environ(), s.variables(env...)...)
+	cmd.Stdout, cmd.Stderr = output, output
+	if err := cmd.Start(); err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(func() {
+		cmd.Wait()
+		if s.t.Failed() {
+			s.t.Logf("output of the program:\n%s", tail(output.String(), 3000))
+		}
+	})
+
+	s.await("the program prints "+want, func() bool { return strings.Contains(output.String(), want) })
+	return cmd
+}
+
+func (s *stage) awaitSuccess(cmd *exec.Cmd) {
+	s.t.Helper()
+	s.await("the program ends", func() bool { return !testenv.Alive(cmd.Process.Pid) })
+	if err := cmd.Wait(); err != nil {
+		s.t.Errorf("the program has ended with %v; want success", err)
+	}
+}

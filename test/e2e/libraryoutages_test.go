@@ -1,0 +1,85 @@
+package e2e
+
+import (
+	"net/http"
+	"strings"
+	"sync/atomic"
+)
+
+// libraryLateAck ends a job in an outage that is longer than the client's timeout.
+func libraryLateAck(s *stage) {
+	relay, items := s.startRelay(s.members[0], passAll), "/v1/queues"+s.dir+"/items"
+	c := s.client(named{"timeout": 2}, "COORD_ENDPOINTS="+relay.url)
+	s.await("the client reaches a member", func() bool { return c.try("get", s.dir).Kind == "result" })
+	s.write("POST", items, "first")
+	worker := c.begin("work", s.name, aBlock)
+	item := worker.granted()
+
+	relay.refuse(func(*http.Request) int { return http.StatusServiceUnavailable })
+	item.do("end")
+	for range 2 { // each call uses up the timeout
+		c.try("get", s.dir).fails("unreachable")
+	}
+	relay.reopen()
+
+	s.awaitList(items, "items", 0)
+	s.write("POST", items, "second")
+	worker.granted().is(dict{"data": "b:second"})
+}
+
+// libraryProxyError answers renewals with a status that only proxies use.
+func libraryProxyError(s *stage) {
+	c, relay := s.relayed(passAll)
+	locking := c.begin("lock", s.name, aBlock)
+	grant := locking.granted()
+
+	var refused atomic.Int64
+	relay.refuse(func(*http.Request) int {
+		refused.Add(1)
+		return 520
+	})
+	s.await("the renewal is repeated", func() bool {
+		grant.do("check")
+		return refused.Load() > 1
+	})
+	relay.reopen()
+
+	grant.do("end")
+	locking.next().expect("result")
+}
+
+func libraryLeftOverTerm(s *stage) {
+	c, relay := s.relayed(passAll)
+	campaign := c.begin("elect", s.name, aBlock)
+	term := campaign.granted()
+
+	strandLease(relay)
+	term.do("lost")
+	term.do("end")
+	campaign.granted()
+}
+
+func libraryLeftOverInstance(s *stage) {
+	c, relay := s.relayed(passAll)
+	c.do("register", s.name, anInstance)
+
+	lease := strandLease(relay)
+	s.await("the client tries to close its lease", func() bool { return lease.Load() != nil })
+	s.awaitLeaseEnd(lease.Load())
+	s.awaitList("/v1/services"+s.dir, "instances", 1)
+}
+
+// strandLease makes the relay act like a proxy that has lost its route, until the client has failed
+// to close a lease. The result then has the id. With 404, the client gives up at once, so it needs
+// no short ttl or timeout.
+func strandLease(r *relay) *atomic.Value {
+	lease := new(atomic.Value)
+	r.refuse(func(request *http.Request) int {
+		if id, ok := strings.CutPrefix(request.URL.Path, "/v1/leases/"); ok && request.Method == "DELETE" {
+			lease.Store(id)
+			r.reopen()
+		}
+		return http.StatusNotFound
+	})
+	return lease
+}
