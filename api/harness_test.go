@@ -176,6 +176,7 @@ var openAPIDoc = sync.OnceValues(func() (*openapi3.T, error) {
 	if err != nil {
 		return nil, err
 	}
+	listAllFormats(doc)
 	return doc, doc.Validate(context.Background(), openapi3.IsOpenAPI31OrLater())
 })
 

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/getkin/kin-openapi/openapi3"
@@ -85,24 +84,15 @@ func TestOpenAPIAllowsNewFields(t *testing.T) {
 // The document names some media types only in the description of a response, and the validator
 // can't decode some others. The copy that validates all exchanges lists both without a schema, so
 // it still refuses a media type that the route doesn't declare.
-func init() {
-	load := openAPIDoc
-	openAPIDoc = sync.OnceValues(func() (*openapi3.T, error) {
-		doc, err := load()
-		if err != nil {
-			return nil, err
-		}
-
-		for _, i := range spec.All() {
-			for _, format := range i.Formats {
-				r := doc.Paths.Value(i.Path).GetOperation(i.Method).Responses.Status(i.Status).Value
-				if r.Content[format] == nil || openapi3filter.RegisteredBodyDecoder(format) == nil {
-					r.Content[format] = openapi3.NewMediaType()
-				}
+func listAllFormats(doc *openapi3.T) {
+	for _, i := range spec.All() {
+		for _, format := range i.Formats {
+			r := doc.Paths.Value(i.Path).GetOperation(i.Method).Responses.Status(i.Status).Value
+			if r.Content[format] == nil || openapi3filter.RegisteredBodyDecoder(format) == nil {
+				r.Content[format] = openapi3.NewMediaType()
 			}
 		}
-		return doc, nil
-	})
+	}
 }
 
 // TestOpenAPIResultsHaveTypes: each media type of a response has a schema, and no successful result
