@@ -51,7 +51,7 @@ export class Pool {
     return new Promise((resolve, reject) => {
       request.on("error", reject).on("socket", (socket) => {
         if (socket.connecting) socket.once(event, () => resolve(request));
-        else resolve(request);
+        else if (!socket.destroyed) resolve(request); // otherwise its error follows
       });
     })
       .catch((error) => Promise.reject((this.#failure = error)))

@@ -42,13 +42,12 @@ class Pool:
     def put(self, connection: HTTPConnection) -> None:
         self._idle.append((connection, time.monotonic()))
 
-    def close_idle(self, age: float) -> None:
+    def close_idle(self, age: float = MAX_IDLE) -> None:
         with suppress(IndexError):
             while time.monotonic() - self._idle[0][1] >= age:
                 self._idle.popleft()[0].close()
 
     def _reuse(self) -> HTTPConnection | None:
-        self.close_idle(MAX_IDLE)
         with suppress(IndexError):
             while not _is_open(connection := self._idle.pop()[0]):
                 connection.close()

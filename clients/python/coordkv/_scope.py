@@ -25,7 +25,7 @@ class Scope:
         # A scope stays in the tree as long as a thread or the program refers to it or to a child.
         self._parent = parent
         self._children: weakref.WeakSet[Scope] = weakref.WeakSet()
-        # Reentrant, because a signal handler may close the client.
+        # Reentrant, because cancel calls itself for the children.
         self.mutex: threading.RLock = parent.mutex if parent else threading.RLock()
         if parent:
             with self.mutex:

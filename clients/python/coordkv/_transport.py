@@ -102,6 +102,8 @@ class Transport:
         if re.search(r"%|//|/\.", path := request.target.partition("?")[0]):
             headers["x-coord-path"] = path  # or a proxy that decodes URLs could change a name
 
+        for pool in self._pools:
+            pool.close_idle()
         try:
             connection = self._pools[member].take(min(patience, max(PATIENCE, self.timeout / 2)))
         except OSError as error:

@@ -91,5 +91,5 @@ class Config(Closing):
             try:
                 if changed and self._on_change:
                     self._on_change(self.values)
-            except Exception:
+            except (Exception, SystemExit):  # sys.exit would end only this thread
                 log.exception("coord: on_change of %s has failed", self._what)

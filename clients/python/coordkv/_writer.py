@@ -62,7 +62,7 @@ class Writer:
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
         self._scope = Scope()  # never cancelled: that would make the outcome of a write unknown
-        self._mutex = threading.RLock()
+        self._mutex = threading.Lock()
         self._lease: KeyLease | None = None
         self._no_lease_until = 0.0
 
