@@ -13,7 +13,13 @@ const units = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
 const parts = [...(process.env.TTL ?? "15s").matchAll(/([\d.]+)(ms|[hms])/g)];
 const sessionTtlMs = parts.reduce((sum, [, n, unit]) => sum + Number(n) * units[unit], 0);
 
-const client = new Client({ sessionTtlMs, onWarning: console.log });
+// Here, a URL without a port means that of its scheme. The library would use 7070.
+const endpoints = process.env.COORD_ENDPOINTS?.replace(
+  /http(s?):\/\/([\w.-]+|\[[^\]]+])(?=[/,]|$)/gi,
+  (url, secure) => url + (secure ? ":443" : ":80"),
+);
+
+const client = new Client({ endpoints, sessionTtlMs, onWarning: console.log });
 process.once("SIGTERM", () => client.close().then(() => process.exit()));
 
 /** Pushes a job, and then prints until the lock is lost. @param {import("coordkv").Grant} grant */

@@ -52,10 +52,19 @@ def main() -> None:
 
     units = {"h": 3600, "m": 60, "s": 1, "ms": 0.001}
     parts = re.findall(r"([\d.]+)(ms|[hms])", os.getenv("TTL", "15s"))
+    ttl = sum(float(n) * units[unit] for n, unit in parts)
+
+    # Here, a URL without a port means that of its scheme. The library would use 7070.
+    endpoints = re.sub(
+        r"(?i)http(s?)://([\w.-]+|\[[^]]+])(?=[/,]|$)",
+        lambda url: url[0] + (":443" if url[1] else ":80"),
+        os.getenv("COORD_ENDPOINTS", ""),
+    )
+
     logging.basicConfig(stream=sys.stdout, level=logging.INFO, format="%(message)s")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())
 
-    with coordkv.Client(session_ttl=sum(float(n) * units[unit] for n, unit in parts)) as client:
+    with coordkv.Client(endpoints, session_ttl=ttl) as client:
         while True:
             try:
                 run(client)

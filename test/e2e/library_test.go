@@ -63,6 +63,7 @@ func TestLanguagesCalls(t *testing.T) {
 		{"config", "", libraryConfig},
 		{"queue", "", libraryQueue},
 		{"late-ack", "", libraryLateAck},
+		{"refused-ack", "", libraryRefusedAck},
 		{"proxy-error", "", libraryProxyError},
 		{"left-over-term", "", libraryLeftOverTerm},
 		{"left-over-instance", "", libraryLeftOverInstance},

@@ -49,7 +49,7 @@ func TestLanguagesTogether(t *testing.T) {
 // clientRole is a language and a verb: lock, elect, work, push or add.
 type clientRole struct{ client, verb string }
 
-// mixedRun runs the clients, and records what they are told.
+// mixedRun runs the clients, and records their responses.
 type mixedRun struct {
 	*stage
 	running, producing sync.WaitGroup

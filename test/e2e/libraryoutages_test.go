@@ -83,3 +83,25 @@ func strandLease(r *relay) *atomic.Value {
 	})
 	return lease
 }
+
+// libraryRefusedAck: an attempt whose result is refused counts, or the job would run for ever.
+func libraryRefusedAck(s *stage) {
+	c, relay := s.relayed(passAll)
+	s.operate("PUT", "/v1/queues"+s.dir+"?max_attempts=1000&retry_delay=0s", "")
+	c.do("push", s.name, "x")
+	worker := c.begin("work", s.name, aBlock)
+	first := worker.granted()
+
+	relay.refuse(func(r *http.Request) int {
+		if r.Method != http.MethodDelete {
+			return http.StatusServiceUnavailable // a renewal, which is repeated
+		}
+		relay.reopen()
+		return http.StatusForbidden
+	})
+	first.do("end")
+
+	if second := worker.granted(); second.number("attempts") <= first.number("attempts") {
+		s.t.Errorf("after a refusal, %v; want more attempts than %d", second, first.number("attempts"))
+	}
+}

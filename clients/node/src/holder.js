@@ -68,14 +68,15 @@ class GrantLease extends Lease {
     let failures = 0;
     while (await this.sleep(Math.min(100 * failures || RENEW_EVERY, RENEW_EVERY))) {
       const [held, waiting] = [this.#held, this.#waiting];
+      const patience = PATIENCE + 500 * failures;
       try {
         if (held && !held.signal.aborted) {
-          await this.#renew(held, PATIENCE + 500 * failures);
+          await this.#renew(held, patience);
         } else if (waiting && now() > waiting.checked + PROBE_EVERY) {
           // A long wait keeps its place in line, but must notice a frozen member. This is no
           // keep-alive: behind a proxy, only the lease's expiry reveals the freeze.
           const probe = { method: "GET", target: this.path, headers: this.headers };
-          await this.transport.send(this, probe, PATIENCE, waiting.member);
+          await this.transport.send(this, probe, patience, waiting.member);
           waiting.checked = now();
         }
         failures = 0;

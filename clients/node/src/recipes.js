@@ -70,8 +70,9 @@ export async function work(holder, job) {
   for (;;) {
     const held = await holder.acquire();
     try {
-      await holder.report(await run(holder, held, job));
-      held.lose("closed", "its job has ended");
+      // A refused report is no interruption: the item ends first, so that its attempt counts.
+      const report = await run(holder, held, job);
+      await holder.report(report).finally(() => held.lose("closed", "its job has ended"));
     } catch (error) {
       await holder.release();
       holder.check();

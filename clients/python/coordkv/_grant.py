@@ -71,3 +71,7 @@ class Item(Held):
         self.id: str = response["id"]
         self.data: bytes = decode_data(response).get("data", b"")
         self.attempts: int = response["attempts"]
+
+    def _end(self) -> None:
+        """Ends the renewals. The attempt counts, unless closing has already interrupted it."""
+        self._loss.happen("closed", "its job has ended")

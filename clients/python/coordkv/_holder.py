@@ -75,16 +75,17 @@ class GrantLease(Lease):
         failures, probed = 0, 0.0
         while not self.cancelled.wait(min(0.1 * failures or RENEW_EVERY, RENEW_EVERY)):
             held, waiting = self._held, self._waiting
+            patience = PATIENCE + failures / 2
             try:
                 if held and not held.lost.is_set():
-                    deadline = self._renew(held, PATIENCE + failures / 2)
+                    deadline = self._renew(held, patience)
                     if not held.lost.is_set():
                         held._loss.deadline = deadline
                 elif waiting and time.monotonic() > max(probed, waiting[1]) + PROBE_EVERY:
                     # A long wait keeps its place in line, but must notice a frozen member. This
                     # is no keep-alive: behind a proxy, only the lease's expiry reveals the freeze.
                     probe = Request("GET", self.path, None, self.headers)
-                    self.transport.send(self, probe, PATIENCE, waiting[0])
+                    self.transport.send(self, probe, patience, waiting[0])
                     probed = time.monotonic()
                 failures = 0
             except CoordError as error:

@@ -95,8 +95,9 @@ def work(holder: Holder[Item], job: Callable[[Item], None]) -> None:
             item = holder.acquire()
             try:
                 holder.report(_run(job, item))
-                item._loss.happen("closed", "its job has ended")
+                item._end()
             except CoordError as error:
+                item._end()
                 holder.check()
                 log.warning("coord: %s may be delivered again: %s", item._what, error._summary)
                 holder.release()
@@ -113,8 +114,8 @@ def _run(job: Callable[[Item], None], item: Item) -> Request:
     try:
         job(item)
     except SystemExit as error:
-        if error.code:  # no orderly stop, so the attempt counts
-            item._loss.happen("closed", "its job has ended")
+        if error.code:  # no orderly stop
+            item._end()
         raise
     except Exception as error:
         if not (item.lost.is_set() and isinstance(error, CoordError)):
