@@ -76,6 +76,7 @@ var experiments = []struct {
 	{applicationID, (*bench).application},
 	{stormID, (*bench).storm},
 	{librariesID, (*bench).libraries},
+	{neighboursID, (*bench).neighbours},
 }
 
 func main() {

@@ -18,7 +18,7 @@ func (r *report) files(root string) (map[string][]byte, error) {
 		"docs/sizing.md":      {r.writeNodeMemory},
 		"README.md":           {r.writer(headline)},
 		"docs/performance.md": {r.writeSoftware, r.writer(rateTable), r.writer(pauseTable), r.writer(sizeTable), r.writeLarge, r.writeMove, r.writeCPU},
-		"bench/README.md":     {r.writeOthers, r.writeSecurity, r.writeLibraries, r.writePort, r.writer(limitTable), r.writer(collectorTable)},
+		"bench/README.md":     {r.writeOthers, r.writeSecurity, r.writeLibraries, r.writePort, r.writer(limitTable), r.writer(collectorTable), r.writeNeighbours},
 	} {
 		file := filepath.Join(root, name)
 		page, err := os.ReadFile(file)

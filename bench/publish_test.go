@@ -19,7 +19,7 @@ func newRoot(t *testing.T) string {
 		t.Fatal(err)
 	}
 	if err := errors.Join(os.Mkdir(filepath.Join(root, "bench"), 0o700),
-		os.WriteFile(filepath.Join(root, "bench/README.md"), []byte(strings.Repeat(beginMark+"outdated"+endMark+" kept", 6)), 0o600),
+		os.WriteFile(filepath.Join(root, "bench/README.md"), []byte(strings.Repeat(beginMark+"outdated"+endMark+" kept", 7)), 0o600),
 		os.WriteFile(filepath.Join(root, "docs/sizing.md"), []byte(beginMark+"outdated"+endMark), 0o600),
 	); err != nil {
 		t.Fatal(err)
@@ -128,6 +128,18 @@ func TestLibrariesHaveTheirOwnTable(t *testing.T) {
 	if n := strings.Count(string(page), "idle writes"); n != 1 {
 		t.Errorf("the row is in %d tables, want 1:\n%s", n, page)
 	}
+}
+
+func TestNeighboursHaveTheirOwnTable(t *testing.T) {
+	r := report{machine: "A", part: neighboursID}
+	r.add("DNS: A", "µs", emptyMember, 20)
+	r.add("DNS: A", "µs", crowdedMember, 30)
+	root := newRoot(t)
+	if err := r.publish(root); err != nil {
+		t.Fatal(err)
+	}
+
+	contains(t, root, "bench/README.md", "| DNS: A | 20 | 30 | 1.50 × |")
 }
 
 func TestLossesAreBold(t *testing.T) {
