@@ -5,14 +5,10 @@ import (
 	"errors"
 	"net"
 	"net/netip"
-	"slices"
 	"strings"
 
 	"github.com/miekg/dns"
 
-	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/recipe"
-	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -22,8 +18,8 @@ const (
 	maxInstances = 500  // maximum number of instances in a response, which fit into 64 KiB over TCP
 )
 
-// answer answers a query that was sent to the address at.
-func (s *Server) answer(ctx context.Context, req *dns.Msg, at net.Addr) *dns.Msg {
+// answer answers a query that was sent to the address at. The response may still exceed size.
+func (s *Server) answer(ctx context.Context, req *dns.Msg, at net.Addr, size int) *dns.Msg {
 	m := new(dns.Msg)
 	m.SetReply(req)
 	if len(req.Question) != 1 { // the library accepts a header that announces a question although there is none
@@ -44,7 +40,7 @@ func (s *Server) answer(ctx context.Context, req *dns.Msg, at net.Addr) *dns.Msg
 		return m
 	}
 	m.Authoritative = true
-	a := response{s: s, m: m, q: q, at: at}
+	a := response{s: s, m: m, q: q, at: at, room: size, seen: map[target]bool{}}
 	if err := a.about(ctx, what); err != nil {
 		m.Authoritative = false
 		m.Answer = nil
@@ -67,6 +63,9 @@ type response struct {
 	m  *dns.Msg
 	q  dns.Question
 	at net.Addr
+
+	room int // at most this many bytes are left
+	seen map[target]bool
 }
 
 func (a *response) about(ctx context.Context, what subject) error {
@@ -104,10 +103,13 @@ func (a *response) minimal(k kind) {
 	}
 }
 
-func (a *response) host(addr netip.Addr) {
-	addr = addr.Unmap()
-	if rr := addressRecord(a.q.Name, addr); rr.Header().Rrtype == a.q.Qtype {
-		a.m.Answer = append(a.m.Answer, rr)
+func (a *response) host(addrs ...netip.Addr) {
+	for _, addr := range addrs {
+		addr = addr.Unmap().WithZone("")
+		wanted := (addr.Is4() && a.q.Qtype == dns.TypeA) || (addr.Is6() && a.q.Qtype == dns.TypeAAAA)
+		if wanted && a.isNew(target{addr: addr}) {
+			a.put(addressRecord(a.q.Name, addr))
+		}
 	}
 }
 
@@ -122,80 +124,76 @@ func (a *response) service(ctx context.Context, what subject) error {
 	if err != nil {
 		return err
 	}
-	list, _, err := discovery.New(conn{state: state}).Resolve(ctx, what.service, discovery.Query{}, op.ReadOptions{})
+	x, err := a.s.catalog.indexOf(ctx, state, what.service)
 	if err != nil {
 		return err
 	}
-	// NXDOMAIN also denies all names below (RFC 8020), and a resolver that minimizes its queries stops there.
-	isParent := slices.ContainsFunc(list, func(x discovery.Instance) bool { return hasTagBelow(x, what.tag) })
-	list = slices.DeleteFunc(list, func(x discovery.Instance) bool { return what.tag != "" && !hasTag(x, what.tag) })
-	if len(list) == 0 {
-		if !isParent {
+
+	all := x.byTag[what.tag]
+	if all == nil {
+		// NXDOMAIN also denies all names below (RFC 8020), and a resolver that minimizes its
+		// queries stops there.
+		if !x.parents[what.tag] {
 			a.m.Rcode = dns.RcodeNameError
 		}
 		return nil
 	}
+
 	a.minimal(what.kind)
-	list = slices.DeleteFunc(list, func(x discovery.Instance) bool { return x.Status != discovery.Passing })
-	a.s.shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
-	list = list[:min(len(list), maxInstances)]
-	switch a.q.Qtype {
-	case dns.TypeSRV:
-		for _, x := range list {
-			a.srv(x)
-		}
-	case dns.TypeA, dns.TypeAAAA:
-		if what.kind == service {
-			a.addresses(ctx, list)
-		}
+	switch {
+	case a.q.Qtype == dns.TypeSRV:
+		a.srv(&all.srv)
+	case a.q.Qtype == dns.TypeA && what.kind == service:
+		a.addresses(ctx, &all.a)
+	case a.q.Qtype == dns.TypeAAAA && what.kind == service:
+		a.addresses(ctx, &all.aaaa)
 	}
-	a.m.Answer, a.m.Extra = distinct(a.m.Answer), distinct(a.m.Extra)
 	return nil
 }
 
-// addresses adds the addresses of the instances. Host names are resolved in parallel.
-func (a *response) addresses(ctx context.Context, list []discovery.Instance) {
-	ctx, cancel := context.WithTimeout(ctx, lookupWait)
-	defer cancel()
-	var named []*hostEntry
-	for _, x := range list {
-		if addr, ok := x.IP(); ok {
-			a.host(addr)
+// addresses adds addresses until the response is full. Host names are resolved in parallel.
+func (a *response) addresses(ctx context.Context, p *pool) {
+	var pending []*hostEntry
+	for t := range p.draw(a.s.random) {
+		if t.addr.IsValid() {
+			a.host(t.addr)
+		} else if e := a.s.hosts.ask(t.host); len(e.now()) > 0 {
+			a.host(e.now()...)
 		} else {
-			named = append(named, a.s.hosts.ask(x.Address))
+			pending = append(pending, e)
 		}
-	}
-	for _, e := range named {
-		for _, addr := range e.addresses(ctx) {
-			a.host(addr)
-		}
-	}
-}
-
-// hasTag reports whether the instance has the tag. It ignores case, as always in DNS.
-func hasTag(x discovery.Instance, tag string) bool {
-	return slices.ContainsFunc(x.Tags, func(t string) bool { return strings.EqualFold(t, tag) })
-}
-
-// hasTagBelow reports whether the instance has a tag with further labels before these, which are in lower case.
-func hasTagBelow(x discovery.Instance, labels string) bool {
-	return slices.ContainsFunc(x.Tags, func(t string) bool { return strings.HasSuffix(strings.ToLower(t), "."+labels) })
-}
-
-// srv adds the SRV record of an instance, and its address record. It leaves out an instance whose address isn't a valid
-// host name.
-func (a *response) srv(x discovery.Instance) {
-	rr := &dns.SRV{Hdr: header(a.q.Name, dns.TypeSRV), Weight: 1, Port: x.Port}
-	if addr, ok := x.IP(); ok {
-		rr.Target = hostName(addr.WithZone(""))
-		a.m.Extra = append(a.m.Extra, addressRecord(rr.Target, addr))
-	} else {
-		rr.Target = dns.Fqdn(x.Address)
-		if !isHost(rr.Target) {
+		if a.overflows() {
 			return
 		}
 	}
-	a.m.Answer = append(a.m.Answer, rr)
+
+	ctx, cancel := context.WithTimeout(ctx, lookupWait)
+	defer cancel()
+	for _, e := range pending {
+		a.host(e.addresses(ctx)...)
+	}
+}
+
+// srv adds SRV records with their address records, until the response is full. It leaves out an
+// instance whose address isn't a valid host name.
+func (a *response) srv(p *pool) {
+	for t := range p.draw(a.s.random) {
+		t.addr = t.addr.WithZone("")
+		rr := &dns.SRV{Hdr: header(a.q.Name, dns.TypeSRV), Weight: 1, Port: t.port, Target: dns.Fqdn(t.host)}
+		if t.addr.IsValid() {
+			rr.Target = hostName(t.addr)
+			if a.isNew(target{addr: t.addr}) {
+				a.m.Extra = append(a.m.Extra, addressRecord(rr.Target, t.addr))
+			}
+		}
+
+		if isHost(rr.Target) && a.isNew(target{host: rr.Target, port: t.port}) {
+			a.put(rr)
+		}
+		if a.overflows() {
+			return
+		}
+	}
 }
 
 func isHost(name string) bool {
@@ -203,19 +201,22 @@ func isHost(name string) bool {
 	return ok && !strings.ContainsRune(name, '\\')
 }
 
-// distinct removes duplicate records, because instances may have the same address.
-func distinct(list []dns.RR) []dns.RR {
-	seen := map[string]bool{}
-	return slices.DeleteFunc(list, func(r dns.RR) bool {
-		if r.Header().Rrtype == dns.TypeOPT {
-			return false
-		}
-		text := r.String()
-		was := seen[text]
-		seen[text] = true
-		return was
-	})
+// isNew reports whether the response lacks a record for t so far. Different host names may have
+// the same address.
+func (a *response) isNew(t target) bool {
+	had := a.seen[t]
+	a.seen[t] = true
+	return !had
 }
+
+// put adds an answer. Its name doesn't count, because compression replaces it.
+func (a *response) put(rr dns.RR) {
+	a.m.Answer = append(a.m.Answer, rr)
+	a.room -= dns.Len(rr) - len(a.q.Name)
+}
+
+// overflows reports whether the response is certain to be truncated.
+func (a *response) overflows() bool { return a.room < 0 }
 
 func header(name string, t uint16) dns.RR_Header {
 	return dns.RR_Header{Name: name, Rrtype: t, Class: dns.ClassINET, Ttl: ttl}
@@ -237,32 +238,22 @@ func soa(name string) dns.RR {
 	}
 }
 
-// truncate limits a response to the size that the transport allows, and sets the TC flag if answers are missing. If
-// only additional records are missing, the flag isn't set.
-func truncate(m *dns.Msg, req *dns.Msg, udp bool) {
-	size := dns.MaxMsgSize
-	if udp {
-		size = dns.MinMsgSize
-		if opt := req.IsEdns0(); opt != nil {
-			size = min(max(int(opt.UDPSize()), size), maxUDP)
-		}
+// maxSize returns the size of the largest response that the transport allows.
+func maxSize(req *dns.Msg, udp bool) int {
+	if !udp {
+		return dns.MaxMsgSize
 	}
+	if opt := req.IsEdns0(); opt != nil {
+		return min(max(int(opt.UDPSize()), dns.MinMsgSize), maxUDP)
+	}
+	return dns.MinMsgSize
+}
+
+// truncate limits a response to size, and sets the TC flag if answers are missing. If only
+// additional records are missing, the flag isn't set.
+func truncate(m *dns.Msg, size int) {
 	m.Compress = true
 	all := len(m.Answer)
 	m.Truncate(size)
 	m.Truncated = len(m.Answer) < all
-}
-
-// conn reads from one state, without any identity.
-type conn struct {
-	recipe.Conn // only Read is used
-	state       *fsm.View
-}
-
-func (c conn) Read(_ context.Context, o op.Op, _ op.ReadOptions) (*op.Result, error) {
-	res := c.state.Read(o, nil)
-	if res.Err != nil {
-		return nil, res.Err
-	}
-	return &res, nil
 }

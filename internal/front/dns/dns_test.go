@@ -20,6 +20,7 @@ import (
 	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/internal/recipe/recipetest"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/watch"
 )
 
 // testMember is a member with services that tests register.
@@ -40,6 +41,11 @@ func (w *testMember) View(context.Context, op.ReadOptions) (*fsm.View, op.ReadIn
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.World.View(), op.ReadInfo{}, w.err
+}
+
+// Watch behaves as on a member that has lost its history.
+func (w *testMember) Watch(watch.Filter, op.Zxid) (*watch.Stream, error) {
+	return nil, &op.Error{Code: op.HistoryGone}
 }
 
 func (w *testMember) register(t testing.TB, x discovery.Instance) {
@@ -71,7 +77,7 @@ func resolver(hosts map[string]string) lookup {
 }
 
 // inOrder keeps answers in the order of their ids.
-func inOrder(int, func(i, j int)) {}
+func inOrder(int) int { return 0 }
 
 // serve runs a server until the test ends. Unless cfg says otherwise, its timeouts are long enough for slow machines.
 func serve(t testing.TB, cfg Config) *Server {
@@ -103,7 +109,7 @@ func serve(t testing.TB, cfg Config) *Server {
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		w := newWorld()
-		s := serve(t, Config{Source: w, shuffle: inOrder, lookup: resolver(map[string]string{"backend.example.com": "10.0.0.9"})})
+		s := serve(t, Config{Source: w, random: inOrder, lookup: resolver(map[string]string{"backend.example.com": "10.0.0.9"})})
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string { return w.command(t, s, d) })
 	})
 }

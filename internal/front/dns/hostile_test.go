@@ -275,8 +275,8 @@ func FuzzQuery(f *testing.F) {
 		if req.Unpack(packet) != nil || req.Response || len(req.Question) > 1 {
 			return // the library and accept reject all of these
 		}
-		m := s.answer(t.Context(), req, s.tcp.Addr())
-		truncate(m, req, udp)
+		m := s.answer(t.Context(), req, s.tcp.Addr(), maxSize(req, udp))
+		truncate(m, maxSize(req, udp))
 		wire, err := m.Pack()
 		limit := dns.MaxMsgSize
 		if udp {

@@ -16,12 +16,15 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/watch"
 )
 
 // Source is the member whose state the server reads.
 type Source interface {
 	// View returns a state that is as fresh as o requires. With Eventual, it doesn't wait.
 	View(ctx context.Context, o op.ReadOptions) (*fsm.View, op.ReadInfo, error)
+	// Watch opens a stream of the events after a zxid.
+	Watch(f watch.Filter, from op.Zxid) (*watch.Stream, error)
 }
 
 // Config is the configuration of a Server. Only Source is required.
@@ -35,9 +38,9 @@ type Config struct {
 	Observe func(kind, result string)
 	Sockets Sockets // default: those of the system
 
-	shuffle  func(n int, swap func(i, j int)) // default: rand.Shuffle
-	lookup   lookup                           // default: the resolver of this machine
-	patience time.Duration                    // replaces the timeouts below in tests
+	random   func(n int) int // default: rand.IntN
+	lookup   lookup          // default: the resolver of this machine
+	patience time.Duration   // replaces the timeouts below in tests
 }
 
 // Server answers DNS queries. Create it with Listen, and then call Run.
@@ -45,7 +48,8 @@ type Server struct {
 	cfg     Config
 	udp     net.PacketConn
 	tcp     net.Listener
-	shuffle func(n int, swap func(i, j int))
+	random  func(n int) int
+	catalog catalog
 	hosts   hosts
 	room    chan struct{} // has a token for each query that is being answered
 }
@@ -69,9 +73,10 @@ func Listen(addr string, cfg Config) (*Server, error) {
 	if cfg.Observe == nil {
 		cfg.Observe = func(string, string) {}
 	}
-	s := &Server{cfg: cfg, shuffle: cfg.shuffle, room: make(chan struct{}, maxQueries)}
-	if s.shuffle == nil {
-		s.shuffle = rand.Shuffle
+	s := &Server{cfg: cfg, random: cfg.random, room: make(chan struct{}, maxQueries)}
+	s.catalog = catalog{source: cfg.Source, entries: map[string]*catalogEntry{}}
+	if s.random == nil {
+		s.random = rand.IntN
 	}
 	s.hosts.lookup = cfg.lookup
 	if s.hosts.lookup == nil {
@@ -158,8 +163,9 @@ func (s *Server) serve(w dns.ResponseWriter, req *dns.Msg) {
 		return
 	}
 	defer func() { <-s.room }()
-	m := s.safely(req, w.LocalAddr())
-	truncate(m, req, udp)
+	size := maxSize(req, udp)
+	m := s.safely(req, w.LocalAddr(), size)
+	truncate(m, size)
 	if err := w.WriteMsg(m); err != nil {
 		s.cfg.Logger.Debug("couldn't answer a DNS query", "client", w.RemoteAddr(), "error", err)
 	}
@@ -167,14 +173,14 @@ func (s *Server) serve(w dns.ResponseWriter, req *dns.Msg) {
 }
 
 // safely answers a query. A panic is a bug in coord: only this query fails.
-func (s *Server) safely(req *dns.Msg, at net.Addr) (m *dns.Msg) {
+func (s *Server) safely(req *dns.Msg, at net.Addr, size int) (m *dns.Msg) {
 	defer func() {
 		if p := recover(); p != nil {
 			s.cfg.Logger.Error("panic in a DNS query", "query", req.String(), "panic", p, "stack", string(debug.Stack()))
 			m = new(dns.Msg).SetRcode(req, dns.RcodeServerFailure)
 		}
 	}()
-	return s.answer(context.Background(), req, at)
+	return s.answer(context.Background(), req, at, size)
 }
 
 // enter waits until the query can be answered. For UDP it doesn't wait, because the client would have given up by then.
