@@ -1,8 +1,10 @@
 package api
 
 import (
+	"errors"
 	"runtime"
 
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/handler"
@@ -23,6 +25,10 @@ func (c *call) weigh(nodes int) error {
 	if c.building || c.weight < frontend.ManyEvents {
 		return nil
 	}
+	if c.onlySmall {
+		return errNotSmall
+	}
+
 	select {
 	case c.s.builds <- struct{}{}:
 		c.building = true
@@ -31,6 +37,21 @@ func (c *call) weigh(nodes int) error {
 	case <-c.r.Context().Done():
 		return handler.ReadError(c.r.Context().Err())
 	}
+}
+
+var errNotSmall = errors.New("the response isn't small")
+
+// buildSmall calls build, but stops it with errNotSmall before it would need a turn. The size of a
+// subtree can't tell that beforehand, because many responses show little of theirs.
+func (c *call) buildSmall(v *fsm.View, build func(*fsm.View) (*sharedBody, error)) (*sharedBody, error) {
+	c.onlySmall = true
+	b, err := build(v)
+	c.onlySmall = false
+
+	if c.weight >= frontend.ManyEvents { // build may have replaced the error
+		return nil, errNotSmall
+	}
+	return b, err
 }
 
 // weighData is weigh for the values of a result, which take memory only once they are encoded.

@@ -60,8 +60,9 @@ type call struct {
 	values    [6]string // of the response's headers, see setHeader
 	ownValues int       // number of values in use
 
-	weight   int  // see weigh
-	building bool // the call has a turn to build its response
+	weight    int  // see weigh
+	building  bool // the call has a turn to build its response
+	onlySmall bool // see buildSmall
 
 	answerBytes int64       // see takeAnswer
 	shed        atomic.Bool // the member needs the memory of the state that the call holds; other goroutines set it

@@ -88,7 +88,7 @@ func (c *call) list(o op.Op) error {
 	if err != nil {
 		return err
 	}
-	b, err := c.shareRead(v, c.arg, "", func(v *fsm.View) (*sharedBody, error) {
+	b, err := c.shareRead(v, "", func(v *fsm.View) (*sharedBody, error) {
 		if err := c.weigh(handler.Listed(v, o)); err != nil {
 			return nil, err
 		}

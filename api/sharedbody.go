@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"net/http"
 	"runtime"
 	"strconv"
@@ -65,6 +66,12 @@ func (s *sharedBodies) slot(k bodyKey) *bodySlot {
 	return slot
 }
 
+func (s *sharedBodies) has(k bodyKey) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.all[k].Value() != nil
+}
+
 func (s *sharedBodies) forget(k bodyKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -84,18 +91,33 @@ func (c *call) shareContent(content string, encode func() []byte) *sharedBody {
 	return slot.body
 }
 
-// shareRead returns the body that build makes of the subtree at dir, in the state v or a newer one. It must depend only on that
-// state, the URL, variant and the caller's rights. Errors aren't shared.
+// shareRead returns the body that build makes of the state v or a newer one. It must depend only on
+// that state, the URL, variant and the caller's rights. Errors and small bodies aren't shared.
 //
 // One build runs at a time for a key, and uses the newest state. It therefore serves all requests that have waited for it, although
 // constant writes give each of them another v.
-func (c *call) shareRead(v *fsm.View, dir, variant string, build func(*fsm.View) (*sharedBody, error)) (*sharedBody, error) {
+func (c *call) shareRead(v *fsm.View, variant string, build func(*fsm.View) (*sharedBody, error)) (*sharedBody, error) {
 	defer c.endBuild()
-	if size, _ := v.Usage(dir); size.Nodes < frontend.ManyEvents && size.Bytes < frontend.LargeAnswer {
-		return build(v)
+
+	// An empty slot without rights marks the request as large, so that not each of many woken
+	// requests has to find that out.
+	key := bodyKey{route: c.route, request: strconv.Quote(c.arg) + variant + "?" + c.q.Without("since", "wait")}
+	if !c.s.shared.has(key) {
+		if b, err := c.buildSmall(v, build); !errors.Is(err, errNotSmall) {
+			return b, err
+		}
 	}
-	request := strconv.Quote(c.arg) + variant + "?" + c.q.Without("since", "wait")
-	slot := c.s.shared.slot(bodyKey{c.route, request, v.Grantees(c.who.Auth)})
+	defer runtime.KeepAlive(c.s.shared.slot(key))
+
+	key.rights = v.Grantees(c.who.Auth)
+	rightsIn := func(state *fsm.View) string {
+		if state == v {
+			return key.rights
+		}
+		return state.Grantees(c.who.Auth)
+	}
+
+	slot := c.s.shared.slot(key)
 	slot.mu.Lock()
 	defer slot.mu.Unlock()
 	newest, _, err, ok := c.s.backend.ViewNow(op.ReadOptions{Level: op.Eventual, MinZxid: v.Zxid()})
@@ -104,11 +126,11 @@ func (c *call) shareRead(v *fsm.View, dir, variant string, build func(*fsm.View)
 	}
 	b := slot.body
 	fresh := b != nil && (b.state == newest || b.state.Zxid() > v.Zxid())
-	if !fresh || b.state.Grantees(c.who.Auth) != b.rights { // a rule may have changed since v
+	if !fresh || rightsIn(b.state) != b.rights { // a rule may have changed since v
 		if b, err = build(newest); err != nil {
 			return nil, err
 		}
-		b.state, b.rights = newest, newest.Grantees(c.who.Auth)
+		b.state, b.rights = newest, rightsIn(newest)
 		b.slot, slot.body = slot, b
 	}
 	c.setZxid(b.state.Zxid())

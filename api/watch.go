@@ -111,7 +111,7 @@ func (w *watching) begin() error {
 	}
 	if w.initial {
 		w.state = v
-		if err := w.c.weigh(w.initialNodes()); err != nil {
+		if err := w.c.weigh(handler.InitialNodes(v, &w.filter)); err != nil {
 			return err
 		}
 		if w.page, err = w.readPage(""); err != nil {
@@ -143,14 +143,6 @@ func (w *watching) view() (*fsm.View, error) {
 		w.c.setFreshness(info)
 	}
 	return v, err
-}
-
-// initialNodes estimates the size of the initial state, as for weigh.
-func (w *watching) initialNodes() int {
-	if w.filter.Scope == watch.Exact {
-		return 1
-	}
-	return handler.Listed(w.state, &op.Subtree{Path: w.filter.Path})
 }
 
 // readPage reads a page of the initial state. It begins after the path after.
