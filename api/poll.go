@@ -109,10 +109,25 @@ func (w *watching) await() ([]op.Event, error) {
 	}
 }
 
-// complete returns an error if the initial state doesn't fit into one response.
+// complete adds the further pages of the initial state to the first. A poll has only one response,
+// so it refuses a state that is larger than the largest listing or batch of events.
 func (w *watching) complete() error {
-	if w.page.More {
-		return op.Errorf(op.TooLarge, "the state has too many nodes for one response; watch it with Accept: text/event-stream")
+	size := 0
+	for page := w.page; page.More; {
+		for _, n := range page.Nodes {
+			size += len(n.Path) + len(n.Data)
+		}
+		if len(w.page.Nodes) > handler.MaxPage || size > handler.AnswerData {
+			return op.Errorf(op.TooLarge, "the initial state has more than %d nodes or %d MiB, which is too much for a long poll; "+
+				"list it in pages and poll with the first page's Coord-Zxid as since, or watch with Accept: text/event-stream",
+				handler.MaxPage, handler.AnswerData>>20)
+		}
+
+		var err error
+		if page, err = w.readPage(page.Nodes[len(page.Nodes)-1].Path); err != nil {
+			return err
+		}
+		w.page.Nodes = append(w.page.Nodes, page.Nodes...)
 	}
 	return nil
 }

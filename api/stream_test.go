@@ -277,7 +277,7 @@ func TestInitialState(t *testing.T) {
 		b.write(set("/big/0000", "y"))
 		c.expect(`event: change | data: {"zxid":"3","events":[{"zxid":"3","type":"changed","path":"/big/0000","kind":"persistent","version":1,"data":"y"}]} | id: 3`)
 		c.conn.Close()
-		if got := b.ask("/v1/watch/big?initial").body(); !strings.Contains(got, "too_large") {
+		if got := b.ask("/v1/watch/big?initial").body(); strings.Count(got, `"path"`) != 1002 {
 			t.Errorf("a poll got %.200s", got)
 		}
 		c = b.events("/v1/watch/nothing?initial&children")
