@@ -51,11 +51,16 @@ func PositionLost(err error) bool {
 // caller sends the others later. So only the event of a node that has changed again, or can't be read, lacks its data. The limits of
 // a request bound the size of a transaction. v must include the events, or be nil for no data.
 func WithData(v *fsm.View, auth []op.Identity, events []op.Event) []frame.Event {
+	return WithDataUpTo(AnswerData, v, auth, events)
+}
+
+// WithDataUpTo is WithData with another size than AnswerData.
+func WithDataUpTo(bytes int, v *fsm.View, auth []op.Identity, events []op.Event) []frame.Event {
 	values := EventData{View: v, Auth: auth, Room: math.MaxInt}
 	out := make([]frame.Event, 0, len(events))
 	size := 0
 	for i := range events {
-		if size >= AnswerData && events[i].Zxid != events[i-1].Zxid {
+		if size >= bytes && events[i].Zxid != events[i-1].Zxid {
 			break
 		}
 		e := frame.Event{Event: events[i]}

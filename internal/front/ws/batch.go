@@ -17,13 +17,22 @@ import (
 
 // batch is output that is being encoded. Only the sender uses it.
 type batch struct {
-	buf     []byte
-	frames  int        // number of frames in buf
-	answers []*request // requests whose responses aren't encoded yet
-	events  []op.Zxid  // the events in buf whose delivery time is measured
-	taken   int64      // memory budget that large responses in buf use
+	buf    []byte
+	frames int       // number of frames in buf
+	events []op.Zxid // the events in buf whose delivery time is measured
+	taken  int64     // memory budget that large responses in buf use
 
-	unhold func() // ends the hold of the states that the answers read; nil until something large is sent
+	rest       queue // what isn't encoded yet of the queue that is being sent
+	byReader   bool  // the sender is the reader
+	handedOver bool  // the reader has left buf and rest to the senders
+	flushes    int
+
+	waited    time.Duration // in slow writes
+	backlog   []postponed
+	postponed int // number of requests in backlog
+
+	unhold  func() // ends the hold of the states that the answers read; nil until something large is sent
+	heldFor int    // number of postponed requests that the hold must outlast
 
 	at time.Duration // when the latest responses were appended; 0 if the clock wasn't read yet
 
@@ -35,8 +44,8 @@ type batch struct {
 	now   request // a read that is answered at once
 }
 
-// send sends q, and then end unless that is nil. It reports whether more can be sent.
-func (c *conn) send(q *queue, end *ending) (more bool) {
+// send sends the batch, and then end unless that is nil. It reports whether more can be sent.
+func (c *conn) send(end *ending) (more bool) {
 	defer func() {
 		if p := recover(); p != nil {
 			c.panicked(p)
@@ -44,12 +53,22 @@ func (c *conn) send(q *queue, end *ending) (more bool) {
 		}
 	}()
 	defer func() {
-		if c.out.unhold != nil {
+		needed := more && (c.out.handedOver || min(c.out.heldFor, c.out.postponed) > 0)
+		if c.out.unhold != nil && !needed {
 			c.out.unhold()
 			c.out.unhold = nil
 		}
 	}()
-	err := c.sendQueue(q, end != nil)
+
+	err := c.sendQueue(&c.out.rest, end != nil)
+	c.out.handedOver = err == errHandOver
+	if c.out.handedOver {
+		return true
+	}
+
+	if err == nil && !c.out.byReader {
+		err = c.sendBacklog(end != nil)
+	}
 	if err == nil && end != nil {
 		err = c.sendEnd(end)
 	}
@@ -70,24 +89,35 @@ func (c *conn) writeFailed(err error) {
 	c.ws.Close()
 }
 
-// sendQueue sends q. If it is the last one, watches get no more events.
+// sendQueue sends q. If it is the last one, watches get no more events. After an error, q has what
+// is left, so that the senders can continue, or lastWritten can release the requests.
 func (c *conn) sendQueue(q *queue, last bool) error {
+	if c.out.handedOver {
+		if err := c.flush(); err != nil {
+			return err
+		}
+	}
+
 	for _, f := range q.frames {
 		c.append(f)
 	}
-	// The rest is kept in the batch, so that lastWritten finds the unsent requests after an error, and they are released.
-	for c.out.answers = q.answers; len(c.out.answers) > 0; {
-		r := c.out.answers[0]
-		c.out.answers = c.out.answers[1:]
+	q.frames = nil
+
+	for len(q.answers) > 0 {
+		r := q.answers[0]
+		q.answers = q.answers[1:]
+		if c.postponeAnswer(r) {
+			continue
+		}
 		if err := c.answer(r); err != nil {
 			return err
 		}
 	}
-	if err := c.appendRecipeNews(q.moved, q.losses); err != nil {
+	if err := c.appendRecipeNews(q); err != nil {
 		return err
 	}
 	if !last {
-		if err := c.deliverAll(q.ready, q.bookmarks); err != nil {
+		if err := c.deliverAll(q); err != nil {
 			return err
 		}
 	}
@@ -100,6 +130,7 @@ func (c *conn) sendQueue(q *queue, last bool) error {
 	if q.ping {
 		c.ws.WriteControl(websocket.PingMessage, nil, c.writeDeadline())
 	}
+	*q = queue{}
 	return nil
 }
 
@@ -143,10 +174,20 @@ func (c *conn) flush() error {
 	if c.out.frames == 0 {
 		return nil
 	}
-	defer c.freeRoom()
-	if len(p) >= frontend.LargeAnswer && len(c.out.answers) > 0 && c.out.unhold == nil {
-		c.out.unhold = c.hold()
+	if c.mustHandOver(len(p)) {
+		return errHandOver
 	}
+	if len(p) > smallBytes {
+		defer c.wrote(c.s.uptime())
+	}
+
+	defer c.freeRoom()
+	waits := c.out.postponed > 0 || (len(p) >= frontend.LargeAnswer && len(c.out.rest.answers) > 0)
+	if waits && c.out.unhold == nil {
+		c.out.unhold, c.out.heldFor = c.hold(), c.out.postponed+len(c.out.rest.answers)
+	}
+
+	c.out.flushes++
 	c.out.frames = 0
 	c.out.at = 0
 	c.out.knowsLeader = false

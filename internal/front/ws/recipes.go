@@ -334,8 +334,10 @@ func (c *conn) recipeRequestOf(kind, dir string, token op.Zxid) (*recipeRequest,
 }
 
 // appendRecipeNews appends changed positions in wait queues, and losses.
-func (c *conn) appendRecipeNews(moved []*recipeRequest, losses [][]byte) error {
-	for _, k := range moved {
+func (c *conn) appendRecipeNews(q *queue) error {
+	for len(q.moved) > 0 {
+		k := q.moved[0]
+		q.moved = q.moved[1:]
 		c.mu.Lock()
 		waits, ahead := c.recipes.open[k] && k.held == nil, k.ahead
 		k.queued = false
@@ -349,8 +351,9 @@ func (c *conn) appendRecipeNews(moved []*recipeRequest, losses [][]byte) error {
 			return err
 		}
 	}
-	for _, loss := range losses {
-		c.out.buf = append(c.out.buf, loss...)
+	for len(q.losses) > 0 {
+		c.out.buf = append(c.out.buf, q.losses[0]...)
+		q.losses = q.losses[1:]
 		if err := c.appended(); err != nil {
 			return err
 		}

@@ -233,9 +233,14 @@ func (c *conn) releaseMessageLocked(r *request) {
 	r.bytes = 0
 	c.leaveActiveLocked(r)
 	c.room.Signal()
+	r.leaveMessage()
+}
+
+// leaveMessage ends the request's reference to its message.
+func (r *request) leaveMessage() {
 	r.msg.release()
 	// drop releases r.msg later, and gets an empty one for that.
-	r.msg = &message{c: c}
+	r.msg = &message{c: r.msg.c}
 	r.msg.refs.Store(1)
 }
 

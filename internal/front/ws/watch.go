@@ -41,7 +41,9 @@ type subscription struct {
 	await  *request // the await that ends with the first event; nil for a normal watch
 
 	// Used only by the sender.
-	begun  bool // beginAwait was called
+	begun     bool // beginAwait was called
+	postponed bool // in the backlog
+
 	id     uint64
 	stream *watch.Stream // nil before the watch has started
 	state  *fsm.View     // the initial state, while it is being sent; otherwise nil
@@ -263,14 +265,16 @@ func (w *subscription) pageNodes(v *fsm.View) int {
 	return handler.Listed(v, &op.Subtree{Path: w.filter.Path})
 }
 
-// deliverAll sends the next events of the queued watches. With bookmark, it also sends bookmarks to the quiet ones.
-func (c *conn) deliverAll(ready []*subscription, bookmark bool) error {
-	for _, w := range ready {
-		if err := c.deliver(w); err != nil {
+// deliverAll sends the next events of the queued watches. If they are due, it also sends bookmarks to the quiet ones.
+func (c *conn) deliverAll(q *queue) error {
+	for len(q.ready) > 0 {
+		w := q.ready[0]
+		q.ready = q.ready[1:]
+		if err := c.deliverOrPostpone(w); err != nil {
 			return err
 		}
 	}
-	if bookmark {
+	if q.bookmarks {
 		return c.sendBookmarks()
 	}
 	return nil
@@ -371,7 +375,7 @@ func (c *conn) appendEvents(w *subscription, events []op.Event, pos op.Zxid) err
 	*f = frame.Events{Watch: w.id, Pos: pos}
 	defer func() { f.Events = nil }() // the batch goes back to its pool, and must not keep the data
 	err := c.appendLarge(len(events), func() {
-		f.Events = handler.WithData(v, w.filter.Auth, events)
+		f.Events = handler.WithDataUpTo(bulkBytes, v, w.filter.Auth, events)
 		if n := len(f.Events); n < len(events) {
 			f.Pos = events[n-1].Zxid
 		}
@@ -436,7 +440,7 @@ func (c *conn) sendBookmarks() error {
 			continue
 		}
 		// A bookmark says that all events up to it were sent. This sends any that are left, and advances w.pos.
-		if err := c.deliver(w); err != nil {
+		if err := c.deliverOrPostpone(w); err != nil {
 			return err
 		}
 		if w.stream == nil || w.await != nil || w.pos <= w.told {

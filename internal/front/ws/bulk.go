@@ -1,0 +1,215 @@
+package ws
+
+import (
+	"errors"
+	"time"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/watch"
+)
+
+// Two rules keep a session alive while its client downloads for longer than the session's timeout:
+//
+//   - The reader leaves slow writes to the senders, so that it goes on reading pings.
+//   - On a congested connection, large output waits in a backlog, and all other output overtakes it.
+//
+// A pong must not overtake alone. It lets a holder go on working, so the event that says that the
+// lock is lost, and the small reads by which the client finds out why, must be as fast.
+
+const (
+	// bulkBytes is the size of a message that the reader doesn't write, and after which a message
+	// of a watch gets no further transaction.
+	bulkBytes = 256 << 10
+	// slowWrite is the duration from which a write has probably waited for the link. A ping behind
+	// a full pipeline waits for a thousand faster ones at most.
+	slowWrite = 2 * time.Millisecond
+	// congestedAfter is the time in slow writes, without a break in the output, from which a
+	// connection is congested.
+	congestedAfter = 250 * time.Millisecond
+
+	// smallBytes is the size up to which output overtakes. A full pipeline of it has 2 MiB.
+	smallBytes = 2 << 10
+	nodeBytes  = 64 // approximate size of a node in a response, without its path and data
+	probeNodes = smallBytes/nodeBytes + 1
+)
+
+// errHandOver interrupts the reader's sending. One of the senders continues with the same batch.
+var errHandOver = errors.New("the write may take too long for the reader")
+
+// postponed is an entry of the backlog, which has each request and watch at most once.
+type postponed struct {
+	answer *request
+	watch  *subscription // if answer is nil
+}
+
+// mustHandOver reports whether the sender is the reader, and must not write that many bytes.
+func (c *conn) mustHandOver(bytes int) bool {
+	if !c.out.byReader || bytes <= smallBytes {
+		return false
+	}
+	return bytes >= bulkBytes || c.s.uptime() < c.out.slowUntil
+}
+
+// wrote records the duration of a write.
+func (c *conn) wrote(began time.Duration) {
+	now := c.s.uptime()
+	if took := now - began; took >= slowWrite {
+		c.out.waited += took
+		c.out.slowUntil = now + took // the reader gets as much time as it may have lost
+	}
+}
+
+func (b *batch) isCongested() bool { return b.waited >= congestedAfter }
+
+// postponeAnswer moves r to the backlog if it belongs there, and reports whether it has.
+func (c *conn) postponeAnswer(r *request) bool {
+	if !c.out.isCongested() || !c.isBulk(r) {
+		return false
+	}
+	c.out.backlog = append(c.out.backlog, postponed{answer: r})
+	c.out.postponed++
+
+	if r.op != nil {
+		c.lighten(r)
+	}
+	return true
+}
+
+func (c *conn) isBulk(r *request) bool {
+	if r.err != nil {
+		return false
+	}
+
+	switch f := r.frame.(type) {
+	case *frame.Read:
+		return c.readsMuch(r.view, f.Op)
+	case *frame.Write: // the limit session_results bounds the responses to sequence numbers
+		return f.Seq == 0 && r.res != nil && readBytes(r.res) > smallBytes
+	case *frame.Pong:
+		// A client with a full pipeline can't send the reads that show it the loss of a lock.
+		return c.out.postponed > c.s.limits.ConnRequests*7/8
+	case *frame.Bye: // the client may stop reading at this response
+		return true
+	}
+	return false
+}
+
+// lighten makes a short request count with its own size instead of that of its whole message.
+// Otherwise a few postponed requests would reach maxHeldBytes, which stops the reader.
+func (c *conn) lighten(r *request) {
+	size := int64(len(op.AppendOp(nil, r.op)))
+	if size > smallBytes {
+		return
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	size = weight(r.frame, size)
+	c.requests.held += size - r.bytes
+	r.bytes = size
+	c.room.Signal()
+
+	if _, ok := r.frame.(*frame.Read); ok { // the data of a write refers to the message
+		r.leaveMessage()
+	}
+}
+
+// deliverOrPostpone sends the next message of a watch, or moves the watch to the backlog.
+func (c *conn) deliverOrPostpone(w *subscription) error {
+	switch {
+	case w.postponed:
+	case c.out.isCongested() && c.coversMuch(w):
+		w.postponed = true
+		c.out.backlog = append(c.out.backlog, postponed{watch: w})
+	default:
+		return c.deliver(w)
+	}
+	return nil
+}
+
+// coversMuch reports whether a watch sends data, and its nodes have much. It doesn't look at the
+// events, because they would then have to be kept for each watch in the backlog.
+func (c *conn) coversMuch(w *subscription) bool {
+	v := w.state
+	if v == nil && w.data {
+		v, _, _, _ = c.s.backend.ViewNow(op.ReadOptions{Level: op.Eventual})
+	}
+
+	switch {
+	case v == nil || w.stream == nil:
+		return false
+	case w.filter.Scope == watch.Exact:
+		return c.readsMuch(v, &op.Get{Path: w.filter.Path})
+	case w.filter.Scope == watch.Children:
+		return c.readsMuch(v, &op.Subtree{Path: w.filter.Path, Depth: 1})
+	}
+	return c.readsMuch(v, &op.Subtree{Path: w.filter.Path})
+}
+
+// readsMuch reports whether the result of o is large. It reads only the beginning of a listing.
+func (c *conn) readsMuch(v *fsm.View, o op.Op) bool {
+	var limit *int32
+	switch x := o.(type) {
+	case *op.Children:
+		first := *x
+		o, limit = &first, &first.Limit
+	case *op.Subtree:
+		first := *x
+		o, limit = &first, &first.Limit
+	}
+	if limit != nil && (*limit <= 0 || *limit > probeNodes) {
+		*limit = probeNodes
+	}
+
+	res := v.Read(o, c.who().Auth)
+	return readBytes(&res) > smallBytes
+}
+
+// readBytes returns the approximate size of the data and nodes in a result.
+func readBytes(res *op.Result) int {
+	n := len(res.Data)
+	for i := range res.Nodes {
+		n += nodeBytes + len(res.Nodes[i].Path) + len(res.Nodes[i].Data)
+	}
+	for i := range res.Results {
+		n += readBytes(&res.Results[i])
+	}
+	return n
+}
+
+// sendBacklog sends one message from the backlog. At the end of the connection, it sends all
+// responses, and no events.
+func (c *conn) sendBacklog(last bool) error {
+	for flushes := c.out.flushes; len(c.out.backlog) > 0 && (last || c.out.flushes == flushes); {
+		next := c.out.backlog[0]
+		c.out.backlog[0] = postponed{}
+		c.out.backlog = c.out.backlog[1:]
+
+		var err error
+		if next.answer != nil {
+			c.out.postponed--
+			c.out.heldFor--
+			err = c.answer(next.answer)
+		} else if !last {
+			next.watch.postponed = false
+			err = c.deliver(next.watch)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return c.flush()
+}
+
+// unanswered returns the requests in the batch whose responses aren't encoded.
+func (b *batch) unanswered() []*request {
+	all := b.rest.answers
+	for _, p := range b.backlog {
+		if p.answer != nil {
+			all = append(all, p.answer)
+		}
+	}
+	return all
+}
