@@ -48,7 +48,7 @@ func (c conn) DoOnce(ctx context.Context, o op.Op, key string) (*op.Result, erro
 
 func (c conn) Read(ctx context.Context, o op.Op, ro op.ReadOptions) (*op.Result, error) {
 	ro.MinZxid = max(ro.MinZxid, c.t.Zxid())
-	a := c.t.e.do(ctx, &call{o: o, read: &ro})
+	a := c.t.e.do(ctx, &call{o: o, read: &ro, ofRecipe: true})
 	return a.result, a.err
 }
 

@@ -37,6 +37,10 @@
 // are sent together. Each Client and each Session has one goroutine, and a second one while it is connected. A Client
 // connects only when it has something to send. A Session reconnects until it ends.
 //
+// Calls wait in the client while they would exceed a limit of the connection, or delay a Session's
+// keep-alives. So a Session outlives long transfers, if each single value, page or transaction
+// takes less than half its timeout. With members of release 0.7, that applies only to uploads.
+//
 // # Connections
 //
 // The client resolves host names for each attempt, and tries each address of a name. Between attempts it waits for a random
@@ -63,4 +67,7 @@
 // If the context of a call has no deadline, the call waits for a majority of the members, however long that takes. A watch
 // WithInitial holds the whole initial state in memory for a short time. The data of a node is limited to 1 MiB by
 // default; the cluster's limit data_bytes can raise that to 16 MiB.
+//
+// Parallel writes of a Session can fail with the code window_full if the limit session_results was
+// lowered, or if transactions suddenly read much more than those just before them.
 package coord

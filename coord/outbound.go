@@ -59,6 +59,7 @@ func (e *engine) outgoing(b []byte, scout, search func()) (message []byte, probe
 	until := func(t time.Time) { wait = min(wait, max(t.Sub(now), 0)) }
 	if e.open != nil {
 		e.wakeUp()
+		e.p.upload.advance(now, e.lease.ttl)
 		// Before the checks below: keep-alives go on while requests are held back, or the engine is leaving.
 		b = e.pingSession(b, now)
 		until(e.pinged.Add(e.lease.interval()))

@@ -32,7 +32,7 @@ type pipeline struct {
 	floor   uint64 // requests with lower numbers were decided before this connection
 	refused bool   // an ordered request was refused: no others are sent until all those sent are answered
 
-	free  []*call          // other requests, to be sent
+	free  [lanes][]*call   // other requests, to be sent
 	bye   *call            // ends the session, after all other requests are answered; none is added after it
 	calls map[uint64]*call // all requests sent on this connection and not answered, by ID
 
@@ -40,6 +40,15 @@ type pipeline struct {
 	waiting []*subscription          // to be requested
 	paused  map[*subscription]bool   // ended at the server because their buffers are full
 	unwatch []uint64                 // IDs of watches and writes to be ended on this connection
+
+	// See holdback.go.
+	abandoned     map[uint64]*call // left calls without a response, so the member still counts them
+	lane          lane             // of the last request that was taken from free
+	window        int              // maximum of sent
+	stored        int              // sum of cost.answer of the ordered requests in flight
+	gets, getters int              // number of their reads, and of those requests that have any
+	readGuess     readGuess
+	upload        upload
 
 	room    int // maximum number of unanswered requests on this connection
 	message int // maximum size of a message in bytes
@@ -56,7 +65,10 @@ type call struct {
 	o           op.Op
 	seq         uint64 // sequence number of an ordered request; 0 before it is sent
 	key         string
-	size        int // of its frame
+	size        int  // of its frame
+	cost        cost // zero except for the writes of a session
+	ahead       int  // number of ordered requests that were unacknowledged when this one was sent
+	ofRecipe    bool
 	ordered     bool
 	read        *op.ReadOptions // nil for a write
 	maybeLogged bool            // may be in a member's log: it was sent and not refused
@@ -74,6 +86,7 @@ type answer struct {
 func newPipeline(session bool) *pipeline {
 	return &pipeline{
 		session: session, next: 1, calls: map[uint64]*call{}, subs: map[uint64]*subscription{}, paused: map[*subscription]bool{},
+		abandoned: map[uint64]*call{}, window: window,
 	}
 }
 
@@ -84,7 +97,7 @@ func (p *pipeline) id() uint64 {
 
 // busy reports whether there are unanswered requests or watches.
 func (p *pipeline) busy() bool {
-	return len(p.ordered)+len(p.free)+len(p.calls)+len(p.subs)+len(p.waiting) > 0
+	return len(p.ordered)+p.queued()+len(p.calls)+len(p.subs)+len(p.waiting) > 0
 }
 
 // idle reports whether no response is expected on this connection.
@@ -100,13 +113,34 @@ func (p *pipeline) writing() (bytes int) {
 	return bytes
 }
 
+// queued returns the number of requests in p.free.
+func (p *pipeline) queued() (n int) {
+	for _, calls := range p.free {
+		n += len(calls)
+	}
+	return n
+}
+
+func (p *pipeline) enqueue(c *call) {
+	l := p.laneOf(c)
+	p.free[l] = append(p.free[l], c)
+}
+
 func (p *pipeline) add(c *call) {
+	if p.session && c.read == nil {
+		c.cost = costOf(c.o)
+		c.cost.answer += storedOverhead + len(pathOf(c.o)) // an error names the path
+	}
+	if len(p.ordered) == 0 { // the next burst may read other nodes, and meet other limits
+		p.window, p.readGuess = window, 0
+	}
+
 	c.ordered = p.session && c.read == nil && c.key == ""
 	if c.ordered {
 		p.ordered = append(p.ordered, c)
 		return
 	}
-	p.free = append(p.free, c)
+	p.enqueue(c)
 }
 
 // abandon handles the end of the caller's wait for c. It returns whether c may have taken effect, or still may. An ordered
@@ -122,6 +156,9 @@ func (p *pipeline) abandon(c *call) (unknown bool) {
 	if c.read == nil && p.calls[c.id] == c {
 		p.unwatch = append(p.unwatch, c.id)
 	}
+	if p.session && p.calls[c.id] == c {
+		p.abandoned[c.id] = c
+	}
 	p.forget(c)
 	return unknown
 }
@@ -129,7 +166,8 @@ func (p *pipeline) abandon(c *call) (unknown bool) {
 // forget removes a call from the pipeline. It must not be an ordered one that was sent.
 func (p *pipeline) forget(c *call) {
 	delete(p.calls, c.id)
-	p.free = slices.DeleteFunc(p.free, func(x *call) bool { return x == c })
+	l := p.laneOf(c)
+	p.free[l] = slices.DeleteFunc(p.free[l], func(x *call) bool { return x == c })
 	p.ordered = slices.DeleteFunc(p.ordered, func(x *call) bool { return x == c })
 }
 
@@ -150,16 +188,16 @@ func (p *pipeline) take(b []byte, bytes int) []byte {
 		p.subs[s.id] = s
 		b = frame.Append(b, s.request())
 	}
-	for len(p.free) > 0 && len(p.calls) < p.room && len(b) < bytes {
-		c := p.free[0]
-		p.free = p.free[1:]
+	for len(b) < bytes && p.nextLane() {
+		c := p.free[p.lane][0]
+		p.free[p.lane] = p.free[p.lane][1:]
 		b = p.send(b, c)
 	}
-	for p.sent < len(p.ordered) && !p.refused && p.sent < window && len(p.calls) < p.room && len(b) < bytes {
+	for p.mayTakeOrdered() && len(b) < bytes {
 		b = p.sendOrdered(b, p.ordered[p.sent])
 	}
 	// Last, because the end of the session would fail the requests that are still open.
-	if p.bye != nil && p.bye.id == 0 && len(p.ordered)+len(p.free)+len(p.calls) == 0 {
+	if p.bye != nil && p.bye.id == 0 && len(p.ordered)+p.queued()+len(p.calls) == 0 {
 		p.bye.id = p.id()
 		p.calls[p.bye.id] = p.bye
 		b = frame.Append(b, &frame.Bye{ID: p.bye.id})
@@ -182,6 +220,7 @@ func (p *pipeline) sendOrdered(b []byte, c *call) []byte {
 	if fresh {
 		p.next++
 	}
+	c.ahead = p.sent
 	p.sent++
 	return b
 }
@@ -209,6 +248,7 @@ func (p *pipeline) send(b []byte, c *call) []byte {
 		return b[:before]
 	}
 	p.calls[c.id] = c
+	p.count(c, +1)
 	c.maybeLogged = true
 	c.size = len(b) - before
 	return b
@@ -239,11 +279,19 @@ const (
 
 // reply handles a response.
 func (p *pipeline) reply(f *frame.Reply) verdict {
+	if c := p.abandoned[f.ID]; c != nil {
+		delete(p.abandoned, f.ID)
+		p.count(c, -1)
+	}
+
 	c := p.calls[f.ID]
 	if c == nil || f.Result == nil {
 		return fine // the call was abandoned, or this answers an Unwatch
 	}
 	delete(p.calls, f.ID)
+	p.count(c, -1)
+	p.upload.answered += int64(c.cost.request)
+
 	err := f.Result.Err
 	switch {
 	case c.ordered:
@@ -253,11 +301,11 @@ func (p *pipeline) reply(f *frame.Reply) verdict {
 		return again(err)
 	case err != nil && transient(err.Code) && (err.Outcome == op.Refused || c.read != nil):
 		c.id, c.maybeLogged = 0, c.maybeLogged && c.key != "" // an earlier attempt with this key may have taken effect
-		p.free = append(p.free, c)
+		p.enqueue(c)
 		return again(err)
 	case err != nil && err.Outcome == op.Unknown && c.key != "" && !lasting(err.Code):
 		c.id = 0
-		p.free = append(p.free, c)
+		p.enqueue(c)
 		return move
 	}
 	c.finish(answerOf(f))
@@ -274,7 +322,14 @@ func answerOf(f *frame.Reply) answer {
 
 func (p *pipeline) replyOrdered(c *call, f *frame.Reply) verdict {
 	c.id = 0
+	if c.cost.gets > 0 {
+		p.readGuess.learn(f.Result)
+	}
+
 	err := f.Result.Err
+	if c.crowdedOut(err) {
+		p.window = min(p.window, c.ahead)
+	}
 	switch {
 	case err != nil && err.Outcome == op.Unknown:
 		return move // it is sent again with the same number
@@ -336,13 +391,19 @@ func (p *pipeline) rejectFrom(from int) {
 		c.maybeLogged = false
 		c.seq = 0
 		switch {
-		case why != nil && !transient(why.Code) && !behind(why.Code):
+		case why != nil && !transient(why.Code) && !behind(why.Code) && !c.crowdedOut(why):
 			c.finish(answer{err: why})
 		case !c.orphan:
 			keep = append(keep, c)
 		}
 	}
 	p.ordered = keep
+}
+
+// crowdedOut reports whether err may be due to the responses of earlier requests, which a retry of
+// c acknowledges. err may be nil.
+func (c *call) crowdedOut(err *op.Error) bool {
+	return err != nil && err.Code == op.WindowFull && c.ahead > 0
 }
 
 // behind reports whether the reason for a refusal is an earlier request or the attachment, not the request itself.
@@ -393,12 +454,15 @@ func (p *pipeline) detached(why error) {
 		case c.ordered, c == p.bye:
 			// They stay in ordered and bye. attached finds out which writes were decided.
 		case c.read != nil || c.key != "":
-			p.free = append(p.free, c)
+			p.enqueue(c)
 		default:
 			c.finish(answer{err: interrupt("", true, why, nil)})
 		}
 	}
 	clear(p.calls)
+	clear(p.abandoned)
+	p.stored, p.upload = 0, upload{}
+	p.gets, p.getters = 0, 0
 	p.sent, p.refused = 0, false
 	// Their numbers are safe to reuse, because the next Welcome says where to continue.
 	p.ordered = slices.DeleteFunc(p.ordered, func(c *call) bool { return c.orphan })
@@ -418,7 +482,7 @@ func (p *pipeline) detached(why error) {
 
 // end fails all requests and watches: the client or session has ended, or the endpoints belong to another cluster.
 func (p *pipeline) end(why error) {
-	all := slices.Concat(p.ordered, p.free)
+	all := slices.Concat(p.ordered, slices.Concat(p.free[:]...))
 	for _, id := range slices.Sorted(maps.Keys(p.calls)) {
 		if c := p.calls[id]; !c.ordered && c != p.bye {
 			all = append(all, c)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/gorilla/websocket"
@@ -19,7 +20,7 @@ import (
 // transport is one connection to a member. One goroutine reads and one writes. Any goroutine may call close, which ends
 // a blocked read or write.
 type transport interface {
-	write(message []byte, limit time.Duration) error // limit is the maximum duration
+	write(message []byte, limit time.Duration) error // limit is the maximum time without progress
 	read() ([]byte, error)                           // valid until the next read
 	ping(limit time.Duration) error                  // sends a WebSocket ping
 	lacking() support.Lacking                        // verbs that the member can't decode
@@ -30,6 +31,8 @@ const (
 	wsPath = "/v1/ws"
 	// maxMessage is the maximum size of a message from a member. Pages and events have at most a few MiB.
 	maxMessage = 64 << 20
+	// partBytes is how much of a large message is written between two WebSocket pings.
+	partBytes = 256 << 10
 	// pongTimeout is long, because a write that times out breaks the connection.
 	pongTimeout = time.Minute
 )
@@ -116,7 +119,27 @@ func (c countedConn) Read(p []byte) (int, error) {
 
 func (s *socket) write(message []byte, limit time.Duration) error {
 	s.ws.SetWriteDeadline(time.Now().Add(limit))
-	return s.ws.WriteMessage(websocket.BinaryMessage, message)
+	if len(message) <= partBytes {
+		return s.ws.WriteMessage(websocket.BinaryMessage, message)
+	}
+
+	w, err := s.ws.NextWriter(websocket.BinaryMessage)
+	if err != nil {
+		return err
+	}
+	for part := range slices.Chunk(message, partBytes) {
+		s.ws.SetWriteDeadline(time.Now().Add(limit))
+		if _, err := w.Write(part); err != nil {
+			return err
+		}
+		// Otherwise each side would take the other for silent until the whole message has arrived.
+		if len(part) == partBytes {
+			if err := s.ping(limit); err != nil {
+				return err
+			}
+		}
+	}
+	return w.Close()
 }
 
 func (s *socket) ping(limit time.Duration) error {

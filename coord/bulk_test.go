@@ -1,0 +1,257 @@
+package coord_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/coordtest"
+	"github.com/coord-kv/coord/coord/election"
+	"github.com/coord-kv/coord/coord/lock"
+	"github.com/coord-kv/coord/test/testenv"
+)
+
+// fourMbit puts a link of 4 Mbit/s before a connection. Its buffers are those of Linux: up to 4 MiB
+// at the client, and 128 KiB at a member.
+func fourMbit(far net.Conn) net.Conn {
+	const part, rate = 32 << 10, 500_000
+	mine, near := net.Pipe()
+
+	carry := func(from, to net.Conn, buffer int) {
+		parts := make(chan []byte, buffer/part)
+		gone := make(chan struct{})
+		go func() {
+			for p := range parts {
+				select {
+				case <-time.After(time.Duration(len(p)) * time.Second / rate):
+					to.Write(p)
+				case <-gone:
+				}
+			}
+		}()
+
+		defer to.Close()
+		defer close(parts)
+		defer close(gone)
+		for buf := make([]byte, part); ; {
+			n, err := from.Read(buf)
+			if err != nil {
+				return
+			}
+			parts <- bytes.Clone(buf[:n])
+		}
+	}
+	go carry(near, far, 4<<20)
+	go carry(far, near, 128<<10)
+	return mine
+}
+
+// slowBubble runs a test with n values of that size below /bulk.
+func slowBubble(t *testing.T, n, size int, test func(*testing.T, *coordtest.Cluster)) {
+	bubble(t, 1, func(t *testing.T, cluster *coordtest.Cluster) {
+		t.Cleanup(func() { time.Sleep(10 * time.Second) }) // the links empty their buffers
+		c := cluster.Client(t)
+		inParallel(t, n, func(path string) error {
+			return errOf(c.Create(t.Context(), path, make([]byte, size), coord.Parents()))
+		})
+		test(t, cluster)
+	})
+}
+
+// inParallel calls f for n paths below /bulk at once.
+func inParallel(t *testing.T, n int, f func(path string) error) {
+	t.Helper()
+	errs := make([]error, n)
+	var all sync.WaitGroup
+	for i := range n {
+		all.Go(func() { errs[i] = f(fmt.Sprint("/bulk/", i)) })
+	}
+	all.Wait()
+
+	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
+	if len(errs) > 0 {
+		t.Errorf("%d of %d calls have failed, the first with: %v", len(errs), n, errs[0])
+	}
+}
+
+// A session moves 15 MB over a slow link, which takes twice its timeout, and keeps its connection.
+func TestBulkKeepsSession(t *testing.T) {
+	testenv.Long(t)
+	type transfer func(s *coord.Session, path string) error
+	read := func(level coord.ReadOption) transfer {
+		return func(s *coord.Session, path string) error { return errOf(s.Get(s.Context(), path, level)) }
+	}
+
+	for name, c := range map[string]struct {
+		nodes, size, calls int
+		do                 transfer
+	}{
+		"reads":          {15, 1e6, 15, read(coord.Linearizable())},
+		"eventual reads": {150, 1e5, 150, read(coord.Eventual())},
+		"more reads than the member admits": {1, 15e3, 1500, func(s *coord.Session, _ string) error {
+			return errOf(s.Get(s.Context(), "/bulk/0"))
+		}},
+		"reads in keyed transactions": {1, 6e4, 250, func(s *coord.Session, path string) error {
+			return errOf(s.Txn().Get("/bulk/0").IdempotencyKey(path).Commit(s.Context()))
+		}},
+		"listings": {3, 1e6, 5, func(s *coord.Session, _ string) error {
+			for _, err := range s.Children(s.Context(), "/bulk") {
+				if err != nil {
+					return err
+				}
+			}
+			return nil
+		}},
+		"one cache": {15, 1e6, 1, func(s *coord.Session, _ string) error {
+			return errOf(s.Cache(s.Context(), "/bulk", nil))
+		}},
+		"many caches": {50, 3e5, 50, func(s *coord.Session, path string) error {
+			return errOf(s.Cache(s.Context(), path, nil))
+		}},
+		"watch": {150, 1e5, 1, func(s *coord.Session, _ string) error {
+			events := 0
+			for _, err := range s.Watch(s.Context(), "/bulk", coord.Recursive(), coord.Since(1)) {
+				events++
+				if err != nil || events == 149 {
+					return err
+				}
+			}
+			return io.EOF
+		}},
+		"writes": {15, 0, 15, func(s *coord.Session, path string) error {
+			return errOf(s.Set(s.Context(), path, make([]byte, 1e6)))
+		}},
+		"keyed writes": {150, 0, 150, func(s *coord.Session, path string) error {
+			return errOf(s.Set(s.Context(), path, make([]byte, 1e5), coord.IdempotencyKey(path)))
+		}},
+		"largest transactions": {4, 0, 4, func(s *coord.Session, path string) error {
+			data := make([]byte, 1e6)
+			return errOf(s.Txn().Set(path, data).Set(path, data).Set(path, data).Set(path, data).Commit(s.Context()))
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			slowBubble(t, c.nodes, c.size, func(t *testing.T, cluster *coordtest.Cluster) {
+				l := linkTo(t, cluster, 0, fourMbit)
+				ttl := 15 * time.Second
+				if strings.HasSuffix(name, "writes") {
+					ttl = 8 * time.Second // less than the client's kernel buffer takes
+				}
+
+				s := ok(l.Session(t.Context(), coord.TTL(ttl)))(t)
+				inParallel(t, c.calls, func(path string) error { return c.do(s, path) })
+
+				if n := l.lost.n.Load(); n != 0 {
+					t.Errorf("%d connections were lost, want none", n)
+				}
+			})
+		})
+	}
+}
+
+// Without a session, a transfer can outlast the timeouts of a connection.
+func TestBulkKeepsConnection(t *testing.T) {
+	testenv.Long(t)
+	slowBubble(t, 1, 1e6, func(t *testing.T, cluster *coordtest.Cluster) {
+		l := linkTo(t, cluster, 0, fourMbit)
+		inParallel(t, 35, func(string) error { return errOf(l.Get(t.Context(), "/bulk/0")) })
+		inParallel(t, 15, func(string) error { return errOf(l.Set(t.Context(), "/bulk/0", make([]byte, 1e6))) })
+
+		if n := l.lost.n.Load(); n != 0 {
+			t.Errorf("%d connections were lost, want none", n)
+		}
+	})
+}
+
+// If confirmations overtook the news of a loss, a former holder would work until its download ends.
+func TestLossOvertakesBulk(t *testing.T) {
+	slowBubble(t, 1, 1e5, func(t *testing.T, cluster *coordtest.Cluster) {
+		s := ok(linkTo(t, cluster, 0, fourMbit).Session(t.Context()))(t)
+		held := ok(lock.New(s, "x").Lock(t.Context()))(t).Context()
+		term := ok(election.New(s, "x").Campaign(t.Context()))(t).Context()
+		operator := cluster.Client(t)
+		go election.New(ok(operator.Session(t.Context()))(t), "x", election.Candidate("next")).Campaign(t.Context())
+
+		for range 2000 { // more than the member admits, so that some wait in the client
+			go s.Get(t.Context(), "/bulk/0")
+		}
+		time.Sleep(2 * time.Second)
+
+		promised := time.After(time.Until(s.ValidUntil()))
+		ok(operator.Do(t.Context(), &coord.Request{Method: "DELETE", Path: "/v1/locks/x", Query: url.Values{"force": {""}}}))(t)
+		go election.Transfer(t.Context(), operator, "x", "next", "operator")
+		for name, work := range map[string]context.Context{"lock": held, "term": term} {
+			select {
+			case <-work.Done():
+			case <-promised:
+				t.Fatalf("the %s has outlasted the last confirmation from before its loss", name)
+			}
+		}
+		if err := context.Cause(s.Context()); err != nil {
+			t.Errorf("the session has ended: %v", err)
+		}
+	})
+}
+
+func TestPongOvertakesBulkInJSON(t *testing.T) {
+	for reads, want := range map[int]bool{50: true, 1000: false} { // a full pipeline could hide a loss
+		if got := pongOvertakes(t, reads); got != want {
+			t.Errorf("the pong behind %d reads is among the first 20 responses: %v, want %v", reads, got, want)
+		}
+	}
+}
+
+func pongOvertakes(t *testing.T, reads int) (early bool) {
+	slowBubble(t, 1, 1e5, func(t *testing.T, cluster *coordtest.Cluster) {
+		d := websocket.Dialer{NetDialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return fourMbit(ok(cluster.Dialer()(ctx, network, addr))(t)), nil
+		}}
+		ws, _, err := d.Dial("ws://"+strings.TrimPrefix(cluster.Endpoints()[0], "http://")+"/v1/ws", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer ws.Close()
+
+		ping := reads + 2
+		ws.WriteJSON(map[string]any{"id": 1, "op": "hello", "session": struct{}{}})
+		for id := 2; id < ping; id++ {
+			ws.WriteJSON(map[string]any{"id": id, "op": "get", "path": "/bulk/0"})
+		}
+		ws.WriteJSON(map[string]any{"id": ping, "op": "ping"})
+
+		for range 20 {
+			var response struct{ ID int }
+			if err := ws.ReadJSON(&response); err != nil {
+				t.Fatal(err)
+			}
+			early = early || response.ID == ping
+		}
+	})
+	return early
+}
+
+// Transactions that succeed alone also succeed together.
+func TestParallelTransactionsFit(t *testing.T) {
+	slowBubble(t, 1, 6e4, func(t *testing.T, cluster *coordtest.Cluster) {
+		s := ok(linkTo(t, cluster, 0, fourMbit).Session(t.Context()))(t)
+		inParallel(t, 32, func(string) error { return errOf(s.Txn().Get("/bulk/0").Commit(t.Context())) })
+
+		inParallel(t, 32, func(path string) error {
+			txn := s.Txn()
+			for i := range 100 {
+				txn.Create(fmt.Sprintf("%s/%0100d", path, i), nil, coord.Parents())
+			}
+			return errOf(txn.Commit(t.Context()))
+		})
+	})
+}

@@ -1,0 +1,16 @@
+package planted
+
+// Bugs by which a client's own load harms it.
+func init() {
+	bugs = append(bugs, []bug{
+		{"bulk-hides-loss", "a holder's reads wait behind a download, while its session is confirmed", []edit{
+			{"coord/conn.go", `ofRecipe: true`, `ofRecipe: false`},
+		}, "coord"},
+		{"bulk-blocks-reader", "a member reads no pings while it writes to a slow link", []edit{
+			{"internal/front/ws/batch.go", `if c.mustHandOver(len(p)) {`, `if false {`},
+		}, "coord"},
+		{"bulk-overfills-window", "a session sends more writes than the cluster stores responses for", []edit{
+			{"coord/holdback.go", `p.stored += sign * c.cost.answer`, ``},
+		}, "coord"},
+	}...)
+}
