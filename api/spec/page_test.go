@@ -20,6 +20,7 @@ var update = flag.Bool("update", false, "write docs/http-reference.md again")
 func TestPage(t *testing.T) {
 	const path = "../../docs/http-reference.md"
 	p := &page{answers: map[reflect.Type]bool{}, described: anchors{}, written: map[string]*spec.Info{}}
+	p.survey()
 	p.line("# HTTP reference\n")
 	p.line("<!-- written by: go test ./api/spec -run TestPage -update -->\n")
 	p.line("This page has each route of the HTTP (REST) API, as `/openapi.json` of a member has. [The guide](api.md) has examples, and")
@@ -53,6 +54,9 @@ type page struct {
 	described anchors               // the entries that the page has so far
 	objects   []object              // the objects that it has so far
 	written   map[string]*spec.Info // the routes so far, by their titles
+	uses      map[reflect.Type]int  // how many routes and fields have each object
+	fields    anchors               // the fields that many objects share
+	fieldList string                // their descriptions
 }
 
 // object is a structure with a section of its own.
@@ -70,6 +74,25 @@ var elsewhere = map[string]string{
 	"DeletedSubtree": readBy("coord history"),
 	"OpStandby":      readBy("coord zookeeper open"),
 }
+
+// explained has the routes whose details the manual has elsewhere, with links to those places.
+var explained = map[string]string{
+	"POST /v1/cluster/level":                   "[The state version](upgrading.md#the-state-version). If a member runs an older release, the error is `precondition_failed`",
+	"PUT /v1/config/{id}":                      "[Application configuration](app-config.md#with-curl)",
+	"POST /v1/elections/{id}":                  held,
+	"POST /v1/elections/{id}/transfer":         "[Transfers](guarantees.md#transfers)",
+	"GET /v1/export/{path}":                    "[Export](export.md#export)",
+	"POST /v1/fence/{id}":                      "[Ask a fence register](outside-resources.md#ask-a-fence-register). A lower token gets `stale_token`",
+	"PUT /v1/groups/{id}/members/{member}":     held,
+	"POST /v1/locks/{id}":                      held + " and [Waiters](guarantees.md#waiters)",
+	"DELETE /v1/locks/{id}":                    "[Renewing and releasing](guarantees.md#renewing-and-releasing). `force` needs the permission to delete in the lock's directory",
+	"POST /v1/once/{id}":                       "[Cron jobs](cron.md#with-curl). The status is 201 if the run has begun",
+	"POST /v1/queues/{id}/receive":             "[Work queues](queues.md#with-curl) and " + held,
+	"PUT /v1/services/{name}/instances/{id}":   "[Service discovery](discovery.md#with-curl) and " + held,
+	"PATCH /v1/services/{name}/instances/{id}": "[Overrides of the status](guarantees.md#overrides-of-the-status)",
+}
+
+const held = "[Recipes over HTTP](guarantees.md#recipes-over-http)"
 
 func readBy(command string) string {
 	return "`" + command + "` reads this object. `/openapi.json` has its fields."
@@ -135,24 +158,42 @@ func (p *page) operations() {
 
 func (p *page) responses() {
 	p.line("\n## Responses\n\nThe response to a request that fails is a %s.", p.typeName(reflect.TypeFor[spec.Problem]()))
-	var lists [][]entry
+	p.WriteString(p.fieldList)
 	for n := 0; n < len(p.order); n++ { // the fields of a response add more
-		var fields []entry
-		if elsewhere[spec.TypeName(p.order[n])] == "" {
-			fields = p.entries(spec.Fields(p.order[n]), false)
-		}
-		lists = append(lists, fields)
-	}
-	shared := p.share(nil, "responses", "Shared fields:", lists, 4)
-	for n, t := range p.order {
+		t := p.order[n]
 		anchor := p.heading(spec.TypeName(t) + " object")
 		if text := elsewhere[spec.TypeName(t)]; text != "" {
 			p.line("\n%s", text)
 			continue
 		}
-		p.list(anchor, p.inherit(lists[n]), shared)
-		p.objects = append(p.objects, object{p.typeName(t), lists[n]})
+		fields := p.entries(spec.Fields(t), false)
+		p.list(anchor, p.inherit(fields), p.fields)
+		p.objects = append(p.objects, object{p.typeName(t), fields})
 	}
+}
+
+// survey counts the uses of each object, and finds the shared fields. A route needs both before the
+// objects are written, because it describes a response itself if nothing else has that object.
+func (p *page) survey() {
+	draft := &page{answers: map[reflect.Type]bool{}, uses: map[reflect.Type]int{}}
+	for _, i := range spec.All() {
+		draft.entries(i.In, true)
+		if i.Out.Kind() == reflect.Struct {
+			draft.typeName(i.Out)
+		}
+	}
+	draft.typeName(reflect.TypeFor[spec.Problem]())
+
+	var lists [][]entry
+	for n := 0; n < len(draft.order); n++ {
+		if t := draft.order[n]; elsewhere[spec.TypeName(t)] == "" {
+			lists = append(lists, draft.entries(spec.Fields(t), false))
+		}
+	}
+
+	p.fields = draft.share(nil, "responses", "Shared fields:", lists, 4)
+	p.fieldList = draft.String()
+	p.uses = draft.uses
 }
 
 // inherit names the largest earlier object of five or more fields that are all among these, and returns the others.
@@ -188,7 +229,9 @@ func (p *page) route(i *spec.Info, shared anchors) {
 		p.line("\nLike [%s](#%s).", twin, anchorOf(twin))
 		return
 	}
-	if detail := strings.TrimSpace(strings.TrimSuffix(i.Detail, i.Needs.Doc())); detail != "" {
+	if link := explained[title]; link != "" {
+		p.line("\nSee %s.", link)
+	} else if detail := strings.TrimSpace(strings.TrimSuffix(i.Detail, i.Needs.Doc())); detail != "" {
 		p.line("\n%s", detail)
 	}
 	if i.Message != "" {
@@ -210,6 +253,11 @@ func (p *page) route(i *spec.Info, shared anchors) {
 	}
 	if i.Out.Kind() != reflect.Struct || i.Out.NumField() == 0 {
 		p.line("\nResponse: %s", i.Answer)
+		return
+	}
+	if p.uses[i.Out] == 1 && elsewhere[spec.TypeName(i.Out)] == "" {
+		p.line("\nResponse (%s):", spec.TypeName(i.Out))
+		p.list(anchor, p.entries(spec.Fields(i.Out), false), p.fields)
 		return
 	}
 	p.line("\nResponse: %s", p.typeName(i.Out))
@@ -238,9 +286,12 @@ func bracketed(kind string) string {
 // anchors has the section that describes each shared entry.
 type anchors map[entry]string
 
+// nextPage matches the words in which the descriptions of the field next differ between listings.
+var nextPage = regexp.MustCompile(`^there are more \w+:`)
+
 func (p *page) entries(fields []spec.Field, parameter bool) (list []entry) {
 	for _, f := range fields {
-		list = append(list, entry{f.Name, p.typeName(f.Type) + details(&f, parameter), f.Doc()})
+		list = append(list, entry{f.Name, p.typeName(f.Type) + details(&f, parameter), nextPage.ReplaceAllString(f.Doc(), "there are more:")})
 	}
 	return list
 }
@@ -355,6 +406,7 @@ func (p *page) typeName(t reflect.Type) string {
 	case reflect.Map:
 		return "map of " + p.typeName(t.Elem())
 	case reflect.Struct:
+		p.uses[t]++
 		if !p.answers[t] {
 			p.answers[t], p.order = true, append(p.order, t)
 		}

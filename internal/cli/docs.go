@@ -76,10 +76,10 @@ func writeManPages(dir string, root *cobra.Command) error {
 
 // writeMarkdown writes all commands as one page.
 func writeMarkdown(w io.Writer, root *cobra.Command) error {
-	m := &markdown{described: map[string]*cobra.Command{}}
+	m := &markdown{described: map[string]*cobra.Command{}, listed: map[*cobra.Command]bool{}}
 	m.printf("# Commands (CLI)\n\n<!-- written by: go test ./internal/cli -run TestMarkdown -update -->\n\n")
 	m.printf("`coord` is both the server and its command-line interface (CLI). This page has the text of each `--help`, ")
-	m.printf("but says\nonce what commands have in common, and leaves introductions and most examples to the guides. ")
+	m.printf("but says\nonce what commands have in common, and links to the guides for what they explain or show. ")
 	m.printf("What a command prints is data on standard output;\neverything else goes to standard error. On a terminal, a\n")
 	m.printf("command that takes more than a second shows its progress there, unless `--quiet` is given.\n\n")
 	m.printf("A plural noun manages things with `ls`, `show` and `rm`; `lock`, `elect`, `once` and `barrier` run a program. ")
@@ -96,7 +96,7 @@ func writeMarkdown(w io.Writer, root *cobra.Command) error {
 	m.commonFlags(root)
 	m.programs(root)
 	visit(root, func(c *cobra.Command) {
-		if c != root {
+		if c != root && !m.listed[c] {
 			m.command(c)
 		}
 	})
@@ -124,6 +124,7 @@ type markdown struct {
 	common    map[string]string         // by a flag's name, its list item under "Common flags"
 	program   string                    // the help text under "Running a program"
 	described map[string]*cobra.Command // by a flag's list item or a help text, the first command that has it
+	listed    map[*cobra.Command]bool   // the commands that their parent's section describes
 }
 
 func (m *markdown) printf(format string, args ...any) { fmt.Fprintf(m, format, args...) }
@@ -169,6 +170,10 @@ var (
 	programExits = regexp.MustCompile(`Exit codes: that of the program; 128 plus [^;]+; 126 or 127 [^;]+;`)
 	// usualExits matches the exit codes of a command that has no others than those.
 	usualExits = regexp.MustCompile(programExits.String() + ` 124 [^;]+; 123 [^;]+;\s125 if coord itself failed\.`)
+	// valueRange matches the range in the help of an option.
+	valueRange = regexp.MustCompile(`\(\w+ to \w+\)`)
+	// exitTable matches a table of exit codes.
+	exitTable = regexp.MustCompile("Exit codes:\n\n```[^`]+```")
 	// exampleCommand matches one command of an example, with the lines that continue it.
 	exampleCommand = regexp.MustCompile(`(?m)^\S.*(\n .*)*`)
 	// asSession turns the help of coord leases into that of coord sessions.
@@ -216,38 +221,94 @@ func (m *markdown) description(c *cobra.Command) string {
 			text = strings.Replace(usualExits.ReplaceAllString(text, ""), "\n\n\n\n", "\n\n", 1)
 		}
 	}
+	if r, ok := repetitions[c.CommandPath()]; ok {
+		text = r.replace(c, text)
+	}
 	const exits = "[Exit codes](errors.md#exit-codes): that of the program, or 126 and above if it can't run or a signal ends it;"
 	return fenced(programExits.ReplaceAllString(strings.TrimSpace(text), exits))
 }
 
 func (m *markdown) command(c *cobra.Command) {
 	m.printf("\n## %s\n", c.CommandPath())
-	if usage := strings.TrimSuffix(strings.TrimSpace(c.UseLine()), " [flags]"); usage != c.CommandPath() {
-		m.printf("\n`%s`\n", usage)
+	if usageLine(c) != c.CommandPath() {
+		m.printf("\n`%s`\n", usageLine(c))
 	}
+
 	text := m.description(c)
-	if first := m.described[asSession.Replace(text)]; first != nil && c.Parent().Name() == "leases" {
-		m.printf("\nLike %s, for leases.\n", link(first))
-		return
-	}
 	m.described[text] = c
+	if table := exitTable.FindString(text); m.described[table] != nil {
+		text = strings.Replace(text, table, "The exit codes are those of "+link(m.described[table])+".", 1)
+	} else if table != "" {
+		m.described[table] = c
+	}
 	m.printf("\n%s\n", text)
-	if script := scripted(c.Example); script != "" {
+
+	if script := scripted(c.Example); script != "" && repetitions[c.CommandPath()].link == "" {
 		m.printf("\n```sh no-run: example\n%s\n```\n", script)
 	}
 	own, _ := splitFlags(c)
 	for _, set := range own {
 		m.flags(c, set)
 	}
-	var links []string
+	m.subcommands(c)
+}
+
+func usageLine(c *cobra.Command) string {
+	return strings.TrimSuffix(strings.TrimSpace(c.UseLine()), " [flags]")
+}
+
+// subcommands links to the subcommands that need a section, and describes the others in a list.
+func (m *markdown) subcommands(c *cobra.Command) {
+	var links, items []string
 	for _, g := range groups(c) {
 		for _, sub := range g.commands {
-			links = append(links, fmt.Sprintf("[%s](#%s)", sub.Name(), anchor(sub)))
+			if text := m.brief(sub); text != "" {
+				items = append(items, "- `"+usageLine(sub)+"`: "+text+"\n")
+				m.listed[sub] = true
+			} else {
+				links = append(links, fmt.Sprintf("[%s](#%s)", sub.Name(), anchor(sub)))
+			}
 		}
 	}
-	if len(links) > 0 {
+
+	switch {
+	case len(links) > 0 && len(items) > 0:
+		m.printf("\nCommands: %s, and:\n\n%s", strings.Join(links, ", "), strings.Join(items, ""))
+	case len(links) > 0:
 		m.printf("\nCommands: %s\n", strings.Join(links, ", "))
+	case len(items) > 0:
+		m.printf("\nCommands:\n\n%s", strings.Join(items, ""))
 	}
+}
+
+// brief returns the whole description of a command that has one line of help and only common flags.
+// For any other command, it returns "".
+func (m *markdown) brief(c *cobra.Command) string {
+	text := m.description(c)
+	if first := m.described[asSession.Replace(text)]; first != nil && c.Parent().Name() == "leases" {
+		return "Like " + link(first) + "."
+	}
+	if strings.Contains(text, "\n") || c.HasSubCommands() || scripted(c.Example) != "" {
+		return ""
+	}
+
+	var flags []*pflag.Flag
+	own, _ := splitFlags(c)
+	for _, set := range own {
+		set.VisitAll(func(f *pflag.Flag) { flags = append(flags, f) })
+	}
+
+	var links []string
+	for _, f := range flags {
+		if m.common[f.Name] != flagItem(f) {
+			return ""
+		}
+		links = append(links, "[`--"+f.Name+"`](#common-flags)")
+	}
+	if len(links) > 0 {
+		text += " (" + strings.Join(links, ", ") + ")"
+	}
+	return text
 }
 
 // scripted returns the commands of an example that use a shell's operators, after its first command, which is the usual one. Other
@@ -265,10 +326,14 @@ func scripted(example string) string {
 func link(c *cobra.Command) string { return "[" + c.CommandPath() + "](#" + anchor(c) + ")" }
 
 // flags writes a list of the flags of c, with links in place of longer texts that the page has already. A group with a title is always
-// complete, because other pages link to it for its options.
+// complete, because other pages link to it for its options. Only the limits that limits.md explains have just their range.
 func (m *markdown) flags(c *cobra.Command, set *pflag.FlagSet) {
 	if set.Name() != ungrouped {
 		m.printf("\n### %s\n", set.Name())
+	}
+	limits := set.Name() == "Limits for clients"
+	if limits {
+		m.printf("\nThe links lead to the meanings and defaults.\n")
 	}
 	m.printf("\n")
 	var links []string
@@ -279,6 +344,8 @@ func (m *markdown) flags(c *cobra.Command, set *pflag.FlagSet) {
 			links = append(links, "[`--"+f.Name+"`](#common-flags)")
 		case set.Name() == ungrouped && first != nil && len(strings.Fields(f.Usage)) > 5:
 			links = append(links, "[`--"+f.Name+"`](#"+anchor(first)+")")
+		case limits && strings.HasPrefix(f.Name, "max-"):
+			m.printf("- [`--%s`](limits.md#a-member) %s\n", f.Name, valueRange.FindString(f.Usage))
 		default:
 			m.printf("%s", item)
 			m.described[item] = cmp.Or(first, c)

@@ -40,3 +40,20 @@ func TestManPages(t *testing.T) {
 		}
 	})
 }
+
+// TestRepetitions: each paragraph that the reference replaces by a link is still in its help text.
+func TestRepetitions(t *testing.T) {
+	help := map[string]string{}
+	visit(newRoot(command.Stdio{}), func(c *cobra.Command) { help[c.CommandPath()] = "\n\n" + c.Long })
+
+	for path, r := range repetitions {
+		if help[path] == "" {
+			t.Errorf("there is no command %q", path)
+		}
+		for _, start := range r.paragraphs {
+			if n := strings.Count(help[path], "\n\n"+start); n != 1 {
+				t.Errorf("the help of %s has %d paragraphs that begin with %q; want 1", path, n, start)
+			}
+		}
+	}
+}

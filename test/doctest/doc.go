@@ -20,6 +20,8 @@
 //	```go                      if it begins with "package main", as a program in the module that the page has created; the tests
 //	                           of package coord check other blocks
 //
+// A link to operations.md#a-cluster-to-practise-on starts the members of that section.
+//
 // A module that replaces coord with ../coord finds this checkout there.
 //
 // If a response has a status of 400 or above, a comment must begin with this status ("# 412: …"), and each such comment

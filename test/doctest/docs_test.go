@@ -64,11 +64,17 @@ func TestExamples(t *testing.T) {
 			t.Parallel()
 			p := &page{t: t, dir: t.TempDir(), notes: t.TempDir(), ports: map[string]int{}}
 			for _, b := range blocks(readPage(t, name)) {
+				if b.mark == practice {
+					b = blocks(readPage(t, operations))[0]
+				}
 				p.run(b)
 			}
 		})
 	}
 }
+
+// practice is the link by which a page asks its reader to run the first block of operations.md.
+const practice = "(operations.md#a-cluster-to-practise-on)"
 
 // block is a fenced block of a page.
 type block struct {
@@ -90,6 +96,8 @@ func blocks(text string) (all []block) {
 			open.language, open.mark, _ = strings.Cut(strings.TrimPrefix(line, "```"), " ")
 		case open != nil:
 			open.text += line + "\n"
+		case strings.Contains(line, practice):
+			all = append(all, block{line: i + 1, mark: practice})
 		}
 	}
 	return all
