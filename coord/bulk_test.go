@@ -203,6 +203,25 @@ func TestLossOvertakesBulk(t *testing.T) {
 	})
 }
 
+// A leader needs several round trips to notice a transfer, and each waits for a page of 2 MB.
+// Its session must not be confirmed meanwhile, because the successor waits only for one timeout.
+func TestTermsDontOverlapInBulk(t *testing.T) {
+	slowBubble(t, 2, 1e6, func(t *testing.T, cluster *coordtest.Cluster) {
+		s := ok(linkTo(t, cluster, 0, fourMbit).Session(t.Context()))(t)
+		term := ok(election.New(s, "x").Campaign(t.Context()))(t)
+		for range 10 {
+			go s.Children(t.Context(), "/bulk")(func(*coord.Node, error) bool { return false })
+		}
+
+		next := ok(cluster.Client(t).Session(t.Context()))(t)
+		time.AfterFunc(4*time.Second, func() { election.Transfer(t.Context(), next, "x", "next", "operator") })
+		ok(election.New(next, "x", election.Candidate("next")).Campaign(t.Context()))(t)
+		if term.Context().Err() == nil {
+			t.Error("the successor leads, and the context of the old term hasn't ended")
+		}
+	})
+}
+
 func TestPongOvertakesBulkInJSON(t *testing.T) {
 	for reads, want := range map[int]bool{50: true, 1000: false} { // a full pipeline could hide a loss
 		if got := pongOvertakes(t, reads); got != want {

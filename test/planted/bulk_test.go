@@ -6,6 +6,9 @@ func init() {
 		{"bulk-hides-loss", "a holder's reads wait behind a download, while its session is confirmed", []edit{
 			{"coord/conn.go", `ofRecipe: true`, `ofRecipe: false`},
 		}, "coord"},
+		{"bulk-overlaps-terms", "confirmations overtake a download after a transfer of the leadership", []edit{
+			{"internal/front/ws/bulk.go", `return c.out.resigns`, `return false`},
+		}, "coord"},
 		{"bulk-blocks-reader", "a member reads no pings while it writes to a slow link", []edit{
 			{"internal/front/ws/batch.go", `if c.mustHandOver(len(p)) {`, `if false {`},
 		}, "coord"},

@@ -36,7 +36,8 @@ type batch struct {
 
 	at time.Duration // when the latest responses were appended; 0 if the clock wasn't read yet
 
-	knowsLeader, leads bool // whether this member leads; asked once for each message
+	knowsLeader, leads  bool // whether this member leads; asked once for each message
+	knowsTerms, resigns bool // the result of mustResign; asked once for each queue
 
 	// Reused for each response.
 	reply frame.Reply

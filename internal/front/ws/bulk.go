@@ -89,9 +89,44 @@ func (c *conn) isBulk(r *request) bool {
 		return f.Seq == 0 && r.res != nil && readBytes(r.res) > smallBytes
 	case *frame.Pong:
 		// A client with a full pipeline can't send the reads that show it the loss of a lock.
-		return c.out.postponed > c.s.limits.ConnRequests*7/8
+		full := c.out.postponed > c.s.limits.ConnRequests*7/8
+		return full || (len(c.out.backlog) > 0 && c.mustResign())
 	case *frame.Bye: // the client may stop reading at this response
 		return true
+	}
+	return false
+}
+
+// mustResign reports whether a transfer has asked the session to end a term. The successor waits
+// for only one timeout, and the client's reads may take longer, because each waits for a large
+// message. So a pong that overtook the backlog could make the terms overlap.
+func (c *conn) mustResign() bool {
+	if !c.out.knowsTerms {
+		v, _, _, _ := c.s.backend.ViewNow(op.ReadOptions{Level: op.Eventual})
+		c.out.knowsTerms, c.out.resigns = true, v == nil || c.hasTransferredTerm(v)
+	}
+	return c.out.resigns
+}
+
+// hasTransferredTerm reports whether the session's node in an election was written during the term.
+func (c *conn) hasTransferredTerm(v *fsm.View) bool {
+	s, ok := v.Session(c.session.ID())
+	if !ok {
+		return false
+	}
+
+	auth := c.who().Auth
+	for path := range s.Ephemerals() {
+		node := v.Read(&op.Exists{Path: path}, auth).Stat
+		if node == nil || node.Version == 0 {
+			continue
+		}
+
+		dir := op.Parent(path)
+		term := v.Read(&op.Exists{Path: dir}, auth).Stat
+		if term != nil && term.Mzxid < node.Mzxid && v.Read(&op.Term{Dir: dir, Token: term.Mzxid}, auth).Err == nil {
+			return true
+		}
 	}
 	return false
 }
