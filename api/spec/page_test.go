@@ -256,7 +256,7 @@ func (p *page) route(i *spec.Info, shared anchors) {
 		return
 	}
 	if p.uses[i.Out] == 1 && elsewhere[spec.TypeName(i.Out)] == "" {
-		p.line("\nResponse (%s):", spec.TypeName(i.Out))
+		p.line("\nResponse:\n\n#### %s object", spec.TypeName(i.Out))
 		p.list(anchor, p.entries(spec.Fields(i.Out), false), p.fields)
 		return
 	}

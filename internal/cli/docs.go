@@ -76,7 +76,7 @@ func writeManPages(dir string, root *cobra.Command) error {
 
 // writeMarkdown writes all commands as one page.
 func writeMarkdown(w io.Writer, root *cobra.Command) error {
-	m := &markdown{described: map[string]*cobra.Command{}, listed: map[*cobra.Command]bool{}}
+	m := &markdown{described: map[string]*cobra.Command{}}
 	m.printf("# Commands (CLI)\n\n<!-- written by: go test ./internal/cli -run TestMarkdown -update -->\n\n")
 	m.printf("`coord` is both the server and its command-line interface (CLI). This page has the text of each `--help`, ")
 	m.printf("but says\nonce what commands have in common, and links to the guides for what they explain or show. ")
@@ -96,7 +96,7 @@ func writeMarkdown(w io.Writer, root *cobra.Command) error {
 	m.commonFlags(root)
 	m.programs(root)
 	visit(root, func(c *cobra.Command) {
-		if c != root && !m.listed[c] {
+		if c != root {
 			m.command(c)
 		}
 	})
@@ -124,7 +124,6 @@ type markdown struct {
 	common    map[string]string         // by a flag's name, its list item under "Common flags"
 	program   string                    // the help text under "Running a program"
 	described map[string]*cobra.Command // by a flag's list item or a help text, the first command that has it
-	listed    map[*cobra.Command]bool   // the commands that their parent's section describes
 }
 
 func (m *markdown) printf(format string, args ...any) { fmt.Fprintf(m, format, args...) }
@@ -230,11 +229,15 @@ func (m *markdown) description(c *cobra.Command) string {
 
 func (m *markdown) command(c *cobra.Command) {
 	m.printf("\n## %s\n", c.CommandPath())
-	if usageLine(c) != c.CommandPath() {
-		m.printf("\n`%s`\n", usageLine(c))
+	if usage := strings.TrimSuffix(strings.TrimSpace(c.UseLine()), " [flags]"); usage != c.CommandPath() {
+		m.printf("\n`%s`\n", usage)
 	}
 
 	text := m.description(c)
+	if first := m.described[asSession.Replace(text)]; first != nil && c.Parent().Name() == "leases" {
+		m.printf("\nLike %s, for leases.\n", link(first))
+		return
+	}
 	m.described[text] = c
 	if table := exitTable.FindString(text); m.described[table] != nil {
 		text = strings.Replace(text, table, "The exit codes are those of "+link(m.described[table])+".", 1)
@@ -250,65 +253,15 @@ func (m *markdown) command(c *cobra.Command) {
 	for _, set := range own {
 		m.flags(c, set)
 	}
-	m.subcommands(c)
-}
-
-func usageLine(c *cobra.Command) string {
-	return strings.TrimSuffix(strings.TrimSpace(c.UseLine()), " [flags]")
-}
-
-// subcommands links to the subcommands that need a section, and describes the others in a list.
-func (m *markdown) subcommands(c *cobra.Command) {
-	var links, items []string
+	var links []string
 	for _, g := range groups(c) {
 		for _, sub := range g.commands {
-			if text := m.brief(sub); text != "" {
-				items = append(items, "- `"+usageLine(sub)+"`: "+text+"\n")
-				m.listed[sub] = true
-			} else {
-				links = append(links, fmt.Sprintf("[%s](#%s)", sub.Name(), anchor(sub)))
-			}
+			links = append(links, fmt.Sprintf("[%s](#%s)", sub.Name(), anchor(sub)))
 		}
-	}
-
-	switch {
-	case len(links) > 0 && len(items) > 0:
-		m.printf("\nCommands: %s, and:\n\n%s", strings.Join(links, ", "), strings.Join(items, ""))
-	case len(links) > 0:
-		m.printf("\nCommands: %s\n", strings.Join(links, ", "))
-	case len(items) > 0:
-		m.printf("\nCommands:\n\n%s", strings.Join(items, ""))
-	}
-}
-
-// brief returns the whole description of a command that has one line of help and only common flags.
-// For any other command, it returns "".
-func (m *markdown) brief(c *cobra.Command) string {
-	text := m.description(c)
-	if first := m.described[asSession.Replace(text)]; first != nil && c.Parent().Name() == "leases" {
-		return "Like " + link(first) + "."
-	}
-	if strings.Contains(text, "\n") || c.HasSubCommands() || scripted(c.Example) != "" {
-		return ""
-	}
-
-	var flags []*pflag.Flag
-	own, _ := splitFlags(c)
-	for _, set := range own {
-		set.VisitAll(func(f *pflag.Flag) { flags = append(flags, f) })
-	}
-
-	var links []string
-	for _, f := range flags {
-		if m.common[f.Name] != flagItem(f) {
-			return ""
-		}
-		links = append(links, "[`--"+f.Name+"`](#common-flags)")
 	}
 	if len(links) > 0 {
-		text += " (" + strings.Join(links, ", ") + ")"
+		m.printf("\nCommands: %s\n", strings.Join(links, ", "))
 	}
-	return text
 }
 
 // scripted returns the commands of an example that use a shell's operators, after its first command, which is the usual one. Other
