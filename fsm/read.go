@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"iter"
+	"slices"
 	"strings"
 
 	"github.com/coord-kv/coord/internal/protocol/borrowed"
@@ -163,6 +164,13 @@ func newPage(limit int32) *page {
 	return &page{limit: int(limit)}
 }
 
+// expect makes room for nodes, because growing step by step leaves twice their size as garbage. The
+// room has a limit, because large values end a page early.
+func (p *page) expect(nodes int) {
+	const most = 2048
+	p.nodes = slices.Grow(p.nodes, min(nodes, p.limit, most))
+}
+
 // put adds a node. If the page is full, it returns false and sets more. A page always has space for one node.
 func (p *page) put(n op.Node) bool {
 	if len(p.nodes) == p.limit || p.bytes > PageBytes {
@@ -182,6 +190,9 @@ func (s *state) children(x *op.Children, auth []op.Identity) op.Result {
 		return op.Result{Err: err}
 	}
 	p := newPage(x.Limit)
+	if x.After == "" { // otherwise few children may be left
+		p.expect(n.children())
+	}
 	if d := n.dir(); d != nil {
 		for name := range d.names.After(x.After) {
 			if !p.put(s.child(x, name, auth)) {

@@ -14,6 +14,7 @@
 package discovery
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -213,6 +214,26 @@ func (q Query) matches(x *Instance) bool {
 	return !slices.ContainsFunc(q.Tags, func(tag string) bool { return !slices.Contains(x.Tags, tag) })
 }
 
+// literals returns JSON strings that the data of each matching instance has.
+func (q Query) literals() (all [][]byte) {
+	for _, tag := range q.Tags {
+		if tag != "" && visible(tag) { // the decoder makes others of null and of invalid UTF-8
+			all = append(all, []byte(`"`+tag+`"`))
+		}
+	}
+	if q.Passing {
+		all = append(all, []byte(`"`+Passing+`"`))
+	}
+	return all
+}
+
+// lacksOne reports whether it is certain that data lacks one of the literals, which is much cheaper
+// than to decode it. With an escape, data may have another spelling.
+func lacksOne(data []byte, literals [][]byte) bool {
+	missing := func(literal []byte) bool { return !bytes.Contains(data, literal) }
+	return slices.ContainsFunc(literals, missing) && bytes.IndexByte(data, '\\') < 0
+}
+
 // Resolve returns the matching instances of a service, sorted by id, and the position from which to watch. A service
 // without instances isn't an error.
 func (r *Registry) Resolve(ctx context.Context, service string, q Query, o op.ReadOptions) ([]Instance, op.Zxid, error) {
@@ -220,6 +241,9 @@ func (r *Registry) Resolve(ctx context.Context, service string, q Query, o op.Re
 		return nil, 0, err
 	}
 	members, at, err := r.group(service).Members(ctx, o)
+	literals := q.literals()
+	members = slices.DeleteFunc(members, func(m group.Member) bool { return lacksOne(m.Data, literals) })
+
 	list := make([]Instance, 0, len(members))
 	for _, m := range members {
 		if x, err := instance(service, m); err == nil && q.matches(&x) {

@@ -13,6 +13,7 @@ package group
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/follow"
@@ -267,7 +268,7 @@ func (g *Group) Members(ctx context.Context, o op.ReadOptions) ([]Member, op.Zxi
 		if at == 0 {
 			at = res.Zxid
 		}
-		all = append(all, members(res.Nodes)...)
+		all = appendMembers(all, res.Nodes)
 		if !res.More {
 			return all, at, nil
 		}
@@ -276,9 +277,9 @@ func (g *Group) Members(ctx context.Context, o op.ReadOptions) ([]Member, op.Zxi
 	}
 }
 
-// members leaves out the nodes that the caller may not read.
-func members(nodes []op.Node) []Member {
-	list := make([]Member, 0, len(nodes))
+// appendMembers leaves out the nodes that the caller may not read.
+func appendMembers(list []Member, nodes []op.Node) []Member {
+	list = slices.Grow(list, len(nodes))
 	for _, n := range nodes {
 		if n.Stat != (op.Stat{}) {
 			list = append(list, Member{op.Base(n.Path), n.Data, n.Stat})
