@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -40,15 +41,9 @@ func (b *bench) neighbours() error {
 		}
 	}
 
+	b.compareHosts(hosts)
 	for _, h := range hosts {
-		h.measureIdle(b.took, b.repeats)
 		fmt.Fprintf(os.Stderr, "the idle %s member takes %.1f %% of a core\n", h.column, 100*h.idle)
-	}
-
-	for _, r := range smallRequests {
-		if err := b.compareHosts(hosts, r); err != nil {
-			b.report.fail(fmt.Errorf("%s: %w", r.name, err))
-		}
 	}
 	b.report.printNeighbours(os.Stdout, b.markdown)
 	return nil
@@ -90,13 +85,12 @@ func (h *host) exactCPU() time.Duration {
 	return time.Duration(t.Nano())
 }
 
-func (h *host) measureIdle(took time.Duration, repeats int) {
-	all := series{}
-	for range repeats {
-		before, start := h.exactCPU(), time.Now()
-		time.Sleep(took)
-		h.idle = all.add(h.column, float64(h.exactCPU()-before)/float64(time.Since(start)))
-	}
+// measureIdle adds a window without requests to all. One measurement at the start would include
+// the work that the filling has left.
+func (h *host) measureIdle(all series, took time.Duration) {
+	before, start := h.exactCPU(), time.Now()
+	time.Sleep(took)
+	h.idle = all.add(h.column, float64(h.exactCPU()-before)/float64(time.Since(start)))
 }
 
 // repeat sends a request for some time. It returns the CPU time for each without that of the idle
@@ -107,7 +101,7 @@ func (h *host) repeat(r smallRequest, took time.Duration) (micros float64, size 
 	n := 0
 	for ; n == 0 || time.Since(start) < took; n++ {
 		if err := r.send(&h.tenant); err != nil {
-			return 0, 0, fmt.Errorf("the %s member: %w", h.column, err)
+			return 0, 0, err
 		}
 	}
 
@@ -115,33 +109,62 @@ func (h *host) repeat(r smallRequest, took time.Duration) (micros float64, size 
 	return 1e6 * seconds / float64(n), h.tenant.received / n, nil
 }
 
-// compareHosts lets the members take turns in many short windows, so that other load on the machine
-// affects both alike.
-func (b *bench) compareHosts(hosts []*host, r smallRequest) error {
-	all := series{}
-	medians, sizes := make([]float64, len(hosts)), make([]int, len(hosts))
-	for round := range 1 + 3*b.repeats {
-		for i, h := range hosts {
-			micros, size, err := h.repeat(r, b.took/10)
-			if err != nil {
-				return err
-			}
-			if round > 0 { // the first one warms up
-				medians[i], sizes[i] = all.add(h.column, micros), size
+// comparison has the results of one request.
+type comparison struct {
+	smallRequest
+	windows series
+	medians [2]float64 // by host
+	err     error
+}
+
+// compareHosts gives each request a short window on each member, again and again. So other load
+// on the machine affects both members alike, and no request gets a whole collection or snapshot.
+func (b *bench) compareHosts(hosts []*host) {
+	var all []*comparison
+	for _, r := range smallRequests {
+		all = append(all, &comparison{smallRequest: r, windows: series{}})
+	}
+
+	idle := series{}
+	for range 3 * b.repeats {
+		for _, h := range hosts {
+			h.measureIdle(idle, b.took/6)
+		}
+		for _, c := range all {
+			if c.err == nil {
+				c.err = c.addWindows(hosts, b.took/10)
 			}
 		}
+	}
+
+	for _, c := range all {
+		if c.err != nil {
+			b.report.fail(fmt.Errorf("%s: %w", c.name, c.err))
+			continue
+		}
+		for i, h := range hosts {
+			b.report.add(c.name, "µs", h.column, c.medians[i])
+		}
+		if h := hosts[1]; c.medians[1] > 1.5*c.medians[0] {
+			b.profile(h.server, c.name, func(d time.Duration) { h.repeat(c.smallRequest, d) })
+		}
+	}
+}
+
+func (c *comparison) addWindows(hosts []*host, took time.Duration) error {
+	var sizes []int
+	for i, h := range hosts {
+		warmUp := c.send(&h.tenant) // other requests have changed what the member may have cached
+		micros, size, err := h.repeat(c.smallRequest, took)
+		if err = cmp.Or(warmUp, err); err != nil {
+			return fmt.Errorf("the %s member: %w", h.column, err)
+		}
+		c.medians[i], sizes = c.windows.add(h.column, micros), append(sizes, size)
 	}
 
 	// Zxids, versions and counts have more digits on the crowded member.
 	if least := slices.Min(sizes); slices.Max(sizes) > least+least/5+8 {
 		return fmt.Errorf("the responses differ: they have %d and %d bytes", sizes[0], sizes[1])
-	}
-	for i, h := range hosts {
-		b.report.add(r.name, "µs", h.column, medians[i])
-	}
-
-	if medians[1] > 1.5*medians[0] {
-		b.profile(hosts[1].server, r.name, func(d time.Duration) { hosts[1].repeat(r, d) })
 	}
 	return nil
 }
