@@ -52,6 +52,7 @@ type Server struct {
 	console  map[string]*router.Route // by path
 	conns    connCounts
 	shared   sharedBodies
+	tags     frontend.DirCache[tagIndex]
 	idle     handler.Idle
 	builds   chan struct{} // has a place for each large response that is being built
 	settings []Setting
@@ -80,6 +81,7 @@ func New(c Config) (*Server, error) {
 		origins: http.NewCrossOriginProtection(), pages: map[string]bool{}, ids: rand.Text()[:8],
 		development: c.Development, noFastPath: c.NoFastPath, builds: make(chan struct{}, maxBuilds()),
 	}
+	s.tags.Events = s.backend
 	s.vitals = &vitals.Recorder{Member: s.backend, Metrics: s.metrics, Now: s.now, Renamed: s.guard.Renamed}
 	for _, origin := range c.AllowedOrigins {
 		origin = canonicalOrigin(origin)

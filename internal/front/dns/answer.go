@@ -124,7 +124,7 @@ func (a *response) service(ctx context.Context, what subject) error {
 	if err != nil {
 		return err
 	}
-	x, err := a.s.catalog.indexOf(ctx, state, what.service)
+	x, err := a.s.indexOf(ctx, state, what.service)
 	if err != nil {
 		return err
 	}

@@ -1,11 +1,15 @@
 package dns
 
 import (
+	"context"
 	"iter"
 	"net/netip"
 	"strings"
 
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
+	"github.com/coord-kv/coord/op"
 )
 
 // index has the instances of a service, so arranged that a query touches only those of its
@@ -33,6 +37,27 @@ const (
 	placeBytes  = 24 // of an instance in the pools of one tag
 	tagBytes    = 160
 )
+
+// minCachedNodes is the size of a service below which each query reads it.
+const minCachedNodes = 8
+
+// indexOf returns the index of a service in the state v or a newer one, as anyone may read it.
+func (s *Server) indexOf(ctx context.Context, v *fsm.View, service string) (x *index, err error) {
+	build := func() (*index, int, error) {
+		registry := discovery.New(frontend.StateConn{State: v})
+		list, _, err := registry.Resolve(ctx, service, discovery.Query{}, op.ReadOptions{})
+		built := newIndex(list)
+		return built, built.bytes, err
+	}
+
+	dir := op.Join(discovery.Dir, service)
+	if size, _ := v.Usage(dir); size.Nodes < minCachedNodes {
+		x, _, err = build()
+	} else {
+		x, _, err = s.indexes.Get(v, dir, build)
+	}
+	return x, err
+}
 
 func newIndex(list []discovery.Instance) *index {
 	x := &index{byTag: map[string]*targets{}, parents: map[string]bool{}, bytes: 2 * tagBytes}

@@ -49,7 +49,7 @@ type Server struct {
 	udp     net.PacketConn
 	tcp     net.Listener
 	random  func(n int) int
-	catalog catalog
+	indexes frontend.DirCache[*index]
 	hosts   hosts
 	room    chan struct{} // has a token for each query that is being answered
 }
@@ -74,7 +74,7 @@ func Listen(addr string, cfg Config) (*Server, error) {
 		cfg.Observe = func(string, string) {}
 	}
 	s := &Server{cfg: cfg, random: cfg.random, room: make(chan struct{}, maxQueries)}
-	s.catalog = catalog{source: cfg.Source, entries: map[string]*catalogEntry{}}
+	s.indexes.Events = cfg.Source
 	if s.random == nil {
 		s.random = rand.IntN
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"testing"
 
 	"github.com/miekg/dns"
@@ -114,17 +113,6 @@ func TestQueryShowsEachChangeAtOnce(t *testing.T) {
 				t.Errorf("after %+v: got %s, want %d records and the code %d", test.change, show(got), test.records, test.rcode)
 			}
 		}
-	}
-}
-
-func TestCatalogHasBound(t *testing.T) {
-	c := catalog{entries: map[string]*catalogEntry{}}
-	for i := range 100 {
-		name := strings.Repeat("s", 1+i%20)
-		c.resize(name, c.entry(name), maxCatalogBytes/8)
-	}
-	if len(c.entries) != 8 || c.bytes != maxCatalogBytes {
-		t.Errorf("the catalog has %d entries and %d bytes, want 8 and %d", len(c.entries), c.bytes, maxCatalogBytes)
 	}
 }
 

@@ -1,0 +1,61 @@
+package api
+
+import (
+	"encoding/json"
+	"fmt"
+	"testing"
+
+	"github.com/coord-kv/coord/op"
+)
+
+func taggedInstance(service, id, status, tags string) op.Op {
+	return set("/services/"+service+"/"+id, fmt.Sprintf(`{"address":"10.1.1.1","port":80,"status":%q,"tags":[%s]}`, status, tags))
+}
+
+func serviceWithPrimary(b *bubble, service string, others int) {
+	b.write(taggedInstance(service, "a", "passing", `"eu","primary"`))
+	for i := range others {
+		b.write(taggedInstance(service, fmt.Sprint("i", i), "passing", `"eu"`))
+	}
+}
+
+func TestLookupByTagFollowsChanges(t *testing.T) {
+	inBubble(t, Limits{}, func(b *bubble) {
+		serviceWithPrimary(b, "db", 100)
+		expect := func(host int, query, want string) {
+			b.Helper()
+			var got struct{ Instances []struct{ ID string } }
+			body := askFrom(b, host, "/v1/services/db?"+query, "*/*").finish()
+			if err := json.Unmarshal([]byte(body), &got); err != nil || fmt.Sprint(got.Instances) != want {
+				b.Errorf("%s from host %d: got %.200s, want the instances %s", query, host, body, want)
+			}
+		}
+		expect(1, "tag=primary", "[{a}]")
+
+		b.write(taggedInstance("db", "i7", "warning", `"primary","primary"`))
+		expect(1, "tag=primary", "[{a} {i7}]")
+		expect(1, "tag=primary&passing", "[{a}]")
+		expect(1, "tag=eu&tag=primary", "[{a}]")
+		expect(1, "tag=eu&tag=none", "[]")
+
+		first := []op.ACL{{Perms: op.Read, Scheme: "ip", ID: "10.0.0.1"}}
+		b.write(&op.SetACL{Path: "/services/db/a", ACL: first, Version: op.AnyVersion})
+		expect(2, "tag=primary", "[{i7}]")
+		expect(1, "tag=primary", "[{a} {i7}]")
+	})
+}
+
+func TestCostOfLookupByTag(t *testing.T) {
+	inBubble(t, Limits{}, func(b *bubble) {
+		allocations := func(service string, others int) float64 {
+			serviceWithPrimary(b, service, others)
+			return testing.AllocsPerRun(10, func() {
+				b.write(set("/other", ""))
+				askFrom(b, 1, "/v1/services/"+service+"?tag=eu&tag=primary", "*/*").finish()
+			})
+		}
+		if few, many := allocations("few", 30), allocations("many", 1000); many > 2*few {
+			t.Errorf("a lookup has %v allocations with 1,000 other instances, and %v with 30", many, few)
+		}
+	})
+}
