@@ -231,7 +231,7 @@ func TestPongOvertakesBulkInJSON(t *testing.T) {
 }
 
 func pongOvertakes(t *testing.T, reads int) (early bool) {
-	slowBubble(t, 1, 1e5, func(t *testing.T, cluster *coordtest.Cluster) {
+	slowBubble(t, 1, 3e4, func(t *testing.T, cluster *coordtest.Cluster) {
 		d := websocket.Dialer{NetDialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			return fourMbit(ok(cluster.Dialer()(ctx, network, addr))(t)), nil
 		}}
@@ -242,11 +242,13 @@ func pongOvertakes(t *testing.T, reads int) (early bool) {
 		defer ws.Close()
 
 		ping := reads + 2
-		ws.WriteJSON(map[string]any{"id": 1, "op": "hello", "session": struct{}{}})
-		for id := 2; id < ping; id++ {
-			ws.WriteJSON(map[string]any{"id": id, "op": "get", "path": "/bulk/0"})
-		}
-		ws.WriteJSON(map[string]any{"id": ping, "op": "ping"})
+		go func() { // the member may read no more until its responses have been read
+			ws.WriteJSON(map[string]any{"id": 1, "op": "hello", "session": struct{}{}})
+			for id := 2; id < ping; id++ {
+				ws.WriteJSON(map[string]any{"id": id, "op": "get", "path": "/bulk/0"})
+			}
+			ws.WriteJSON(map[string]any{"id": ping, "op": "ping"})
+		}()
 
 		for range 20 {
 			var response struct{ ID int }
