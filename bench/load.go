@@ -184,7 +184,16 @@ func (s *server) drive(w workload, d time.Duration) result {
 }
 
 // connect connects the clients of a workload, and passes their load to run. The system must have the interface that it needs.
-func (s *server) connect(w workload, run func(load func(time.Duration) result) result) result {
+func (s *server) connect(w workload, run func(load func(time.Duration) result) result) (r result) {
+	if z, ok := s.system.(*zookeeper); ok && len(s.members) > 1 {
+		stop := z.keepAwake()
+		defer func() {
+			if err := stop(); err != nil {
+				r.add(result{errors: 1, example: err})
+			}
+		}()
+	}
+
 	in := window{run, s.cpu}
 	switch w.op {
 	case opHandover:

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // The peers are set up as their manuals advise for production, and log warnings.
@@ -64,6 +65,42 @@ func configureZooKeeper(dir string, i, port int, ensemble string, javaOptions ..
 		// The first connection of this program may arrive while ZooKeeper starts, which then logs an exception.
 		"-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server.WorkerService=error",
 		program, file)...), err
+}
+
+// keepAwake pings a server of an ensemble until stop is called.
+//
+// Before 3.8.1, ZooKeeper's CommitProcessor can miss a wake-up, and then sleeps until the next
+// request (ZOOKEEPER-4537). If all clients wait for one lock, none comes: their sessions expire,
+// and the server closes the connections. In a real cluster, other clients end such a pause.
+func (z *zookeeper) keepAwake() (stop func() error) {
+	done, failure := make(chan struct{}), make(chan error)
+	go func() { failure <- z.pingUntil(done) }()
+
+	return func() error {
+		close(done)
+		return <-failure
+	}
+}
+
+func (z *zookeeper) pingUntil(done <-chan struct{}) error {
+	c, err := z.connectPatiently(0, time.Minute)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+
+	for ticks := time.Tick(50 * time.Millisecond); ; {
+		select {
+		case <-done:
+			return nil
+		case <-ticks:
+		}
+
+		// The responses stay unread, because a ping can be the request that the server misses.
+		if err := c.ping(); err != nil {
+			return err
+		}
+	}
 }
 
 func etcdCommand(binary, data string, all []ports, i int) *exec.Cmd {
