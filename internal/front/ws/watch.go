@@ -225,7 +225,7 @@ func (c *conn) open(w *subscription, v *fsm.View, f *frame.Watch) (err error) {
 	w.told = w.pos
 	if f.Start == frame.FromInitial {
 		// Only a trial, so that an error is the response to the request and not the end of a watch that has begun.
-		c.s.frontend.CatchUp(w.pageNodes(v), func() { _, err = w.page(v) })
+		c.s.frontend.CatchUp(handler.InitialNodes(v, &w.filter), func() { _, err = w.page(v) })
 		if err != nil {
 			return err
 		}
@@ -255,14 +255,6 @@ func (c *conn) again(w *subscription) {
 // page reads the next part of the initial state.
 func (w *subscription) page(v *fsm.View) (*op.Result, error) {
 	return handler.ReadInitial(v, &w.filter, w.after)
-}
-
-// pageNodes returns how many nodes the initial state has at most.
-func (w *subscription) pageNodes(v *fsm.View) int {
-	if w.filter.Scope == watch.Exact {
-		return 1
-	}
-	return handler.Listed(v, &op.Subtree{Path: w.filter.Path})
 }
 
 // deliverAll sends the next events of the queued watches. If they are due, it also sends bookmarks to the quiet ones.
@@ -324,7 +316,7 @@ func (c *conn) deliverInitial(w *subscription) error {
 	var page *op.Result
 	var err error
 	// The page is read in its turn too. Otherwise each connection that waits for one would hold a page that nothing counts.
-	refusal := c.appendLarge(w.pageNodes(w.state), func() {
+	refusal := c.appendLarge(handler.InitialNodes(w.state, &w.filter), func() {
 		if page, err = w.page(w.state); err == nil {
 			c.out.buf = c.codec.append(c.out.buf, &frame.Initial{Watch: w.id, Pos: w.pos, Nodes: page.Nodes, More: page.More})
 		}
