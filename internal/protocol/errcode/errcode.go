@@ -275,7 +275,7 @@ var table = map[op.Code]Info{
 		Title: "Too many results are kept for retries", Status: 503, Exit: 5, ZooKeeper: -127, Retry: Eventually,
 		HTTP:    "Wait until older idempotency keys have expired, or send the request without one.",
 		Command: "wait until older idempotency keys have expired, then try again",
-		Go:      "Wait until older idempotency keys have expired, or write in a session instead.",
+		Go:      "Try again. With an idempotency key, wait until older keys have expired, or write in a session without one.",
 	},
 	op.NoLeader: {
 		Title: "The cluster has no leader just now", Status: 503, Exit: 5, ZooKeeper: -4, Retry: AtOnce,
