@@ -3,6 +3,7 @@ package coord_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/gorilla/websocket"
@@ -112,6 +114,15 @@ func TestBulkKeepsSession(t *testing.T) {
 				}
 			}
 			return nil
+		}},
+		"reads under locks": {1, 1e5, 30, func(s *coord.Session, path string) error {
+			var errs []error
+			for range 5 {
+				errs = append(errs, lock.New(s, path+"-lock").Do(s.Context(), func(ctx context.Context, _ coord.Token) error {
+					return errOf(s.Get(ctx, "/bulk/0"))
+				}))
+			}
+			return errors.Join(errs...)
 		}},
 		"one cache": {15, 1e6, 1, func(s *coord.Session, _ string) error {
 			return errOf(s.Cache(s.Context(), "/bulk", nil))
@@ -274,5 +285,59 @@ func TestParallelTransactionsFit(t *testing.T) {
 			}
 			return errOf(txn.Commit(t.Context()))
 		})
+	})
+}
+
+// With large values, the reads by which a holder notices a break take longer than its timeout.
+func TestBreakEndsWorkWithinTimeout(t *testing.T) {
+	const ttl = 5 * time.Second
+	for after := 100 * time.Millisecond; after < 3*time.Second; after += 400 * time.Millisecond {
+		slowBubble(t, 1, 1e6, func(t *testing.T, cluster *coordtest.Cluster) {
+			s := ok(linkTo(t, cluster, 0, fourMbit).Session(t.Context(), coord.TTL(ttl)))(t)
+			held := ok(lock.New(s, "x").Lock(t.Context()))(t).Context()
+			for range 10 {
+				go s.Get(t.Context(), "/bulk/0")
+			}
+			time.Sleep(after)
+
+			breakIt := &coord.Request{Method: "DELETE", Path: "/v1/locks/x", Query: url.Values{"force": {""}}}
+			ok(cluster.Client(t).Do(t.Context(), breakIt))(t)
+			time.Sleep(ttl)
+			if held.Err() == nil {
+				t.Errorf("the holder still works a timeout after a break at %s", after)
+			}
+		})
+	}
+}
+
+// An event doesn't wait for all responses, and those that it has overtaken aren't older than it.
+func TestEventsTakeTurnsWithBulk(t *testing.T) {
+	const reads = 40
+	slowBubble(t, 2, 1e5, func(t *testing.T, cluster *coordtest.Cluster) {
+		s := ok(linkTo(t, cluster, 0, fourMbit).Session(t.Context()))(t)
+		versions := make(chan int32, reads)
+		for range reads {
+			time.AfterFunc(time.Second, func() { versions <- ok(s.Get(t.Context(), "/bulk/0"))(t).Stat.Version })
+		}
+		other := cluster.Client(t)
+		time.AfterFunc(2*time.Second, func() { ok(other.Set(t.Context(), "/bulk/0", make([]byte, 1e5)))(t) })
+
+		for _, err := range s.Watch(t.Context(), "/bulk", coord.Recursive()) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			break
+		}
+		synctest.Wait()
+		before := len(versions)
+
+		for i := range reads {
+			if version := <-versions; i >= before && version == 0 {
+				t.Errorf("response %d came after the event, and has the old value", i)
+			}
+		}
+		if before > reads/2 {
+			t.Errorf("the event came after %d of %d responses", before, reads)
+		}
 	})
 }

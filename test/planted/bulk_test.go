@@ -7,7 +7,13 @@ func init() {
 			{"coord/conn.go", `ofRecipe: true`, `ofRecipe: false`},
 		}, "coord"},
 		{"bulk-overlaps-terms", "confirmations overtake a download after a transfer of the leadership", []edit{
-			{"internal/front/ws/bulk.go", `return c.out.resigns`, `return false`},
+			{"internal/front/ws/heldpongs.go", `return c.out.resigns`, `return false`},
+		}, "coord"},
+		{"bulk-outlasts-break", "confirmations overtake a download after the break of a lock", []edit{
+			{"internal/front/ws/heldpongs.go", `c.out.pongs.now < until || `, ``},
+		}, "coord"},
+		{"bulk-read-goes-back", "a postponed read is older than the event that has overtaken it", []edit{
+			{"internal/front/ws/bulk.go", `c.refresh(next.answer)`, ``},
 		}, "coord"},
 		{"bulk-blocks-reader", "a member reads no pings while it writes to a slow link", []edit{
 			{"internal/front/ws/batch.go", `if c.mustHandOver(len(p)) {`, `if false {`},

@@ -27,9 +27,12 @@ type batch struct {
 	handedOver bool  // the reader has left buf and rest to the senders
 	flushes    int
 
-	waited    time.Duration // in slow writes
-	backlog   []postponed
-	postponed int // number of requests in backlog
+	waited     time.Duration // in slow writes
+	backlog    []postponed   // responses and initial states
+	woken      []postponed   // the other part of the backlog: watches with events
+	wokenFirst bool
+	postponed  int // number of requests in backlog
+	pongs      heldPongs
 
 	unhold  func() // ends the hold of the states that the answers read; nil until something large is sent
 	heldFor int    // number of postponed requests that the hold must outlast
@@ -104,6 +107,9 @@ func (c *conn) sendQueue(q *queue, last bool) error {
 	}
 	q.frames = nil
 
+	if c.out.isCongested() {
+		c.noteLosses()
+	}
 	for len(q.answers) > 0 {
 		r := q.answers[0]
 		q.answers = q.answers[1:]
@@ -177,6 +183,9 @@ func (c *conn) flush() error {
 	}
 	if c.mustHandOver(len(p)) {
 		return errHandOver
+	}
+	if len(p) >= frontend.LargeAnswer && c.out.pongs.owned == nil {
+		c.noteLosses()
 	}
 	if len(p) > smallBytes {
 		defer c.wrote(c.s.uptime())

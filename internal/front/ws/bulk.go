@@ -15,8 +15,7 @@ import (
 //   - The reader leaves slow writes to the senders, so that it goes on reading pings.
 //   - On a congested connection, large output waits in a backlog, and all other output overtakes it.
 //
-// A pong must not overtake alone. It lets a holder go on working, so the event that says that the
-// lock is lost, and the small reads by which the client finds out why, must be as fast.
+// heldpongs.go has the exception.
 
 const (
 	// bulkBytes is the size of a message that the reader doesn't write, and after which a message
@@ -65,9 +64,16 @@ func (b *batch) isCongested() bool { return b.waited >= congestedAfter }
 
 // postponeAnswer moves r to the backlog if it belongs there, and reports whether it has.
 func (c *conn) postponeAnswer(r *request) bool {
-	if !c.out.isCongested() || !c.isBulk(r) {
+	if !c.out.isCongested() {
 		return false
 	}
+	if c.holdPong(r) {
+		return true
+	}
+	if !c.isBulk(r) {
+		return false
+	}
+
 	c.out.backlog = append(c.out.backlog, postponed{answer: r})
 	c.out.postponed++
 
@@ -89,44 +95,9 @@ func (c *conn) isBulk(r *request) bool {
 		return f.Seq == 0 && r.res != nil && readBytes(r.res) > smallBytes
 	case *frame.Pong:
 		// A client with a full pipeline can't send the reads that show it the loss of a lock.
-		full := c.out.postponed > c.s.limits.ConnRequests*7/8
-		return full || (len(c.out.backlog) > 0 && c.mustResign())
+		return c.out.postponed > c.s.limits.ConnRequests*7/8
 	case *frame.Bye: // the client may stop reading at this response
 		return true
-	}
-	return false
-}
-
-// mustResign reports whether a transfer has asked the session to end a term. The successor waits
-// for only one timeout, and the client's reads may take longer, because each waits for a large
-// message. So a pong that overtook the backlog could make the terms overlap.
-func (c *conn) mustResign() bool {
-	if !c.out.knowsTerms {
-		v, _, _, _ := c.s.backend.ViewNow(op.ReadOptions{Level: op.Eventual})
-		c.out.knowsTerms, c.out.resigns = true, v == nil || c.hasTransferredTerm(v)
-	}
-	return c.out.resigns
-}
-
-// hasTransferredTerm reports whether the session's node in an election was written during the term.
-func (c *conn) hasTransferredTerm(v *fsm.View) bool {
-	s, ok := v.Session(c.session.ID())
-	if !ok {
-		return false
-	}
-
-	auth := c.who().Auth
-	for path := range s.Ephemerals() {
-		node := v.Read(&op.Exists{Path: path}, auth).Stat
-		if node == nil || node.Version == 0 {
-			continue
-		}
-
-		dir := op.Parent(path)
-		term := v.Read(&op.Exists{Path: dir}, auth).Stat
-		if term != nil && term.Mzxid < node.Mzxid && v.Read(&op.Term{Dir: dir, Token: term.Mzxid}, auth).Err == nil {
-			return true
-		}
 	}
 	return false
 }
@@ -157,7 +128,11 @@ func (c *conn) deliverOrPostpone(w *subscription) error {
 	case w.postponed:
 	case c.out.isCongested() && c.coversMuch(w):
 		w.postponed = true
-		c.out.backlog = append(c.out.backlog, postponed{watch: w})
+		if w.state != nil {
+			c.out.backlog = append(c.out.backlog, postponed{watch: w})
+		} else {
+			c.out.woken = append(c.out.woken, postponed{watch: w})
+		}
 	default:
 		return c.deliver(w)
 	}
@@ -217,15 +192,15 @@ func readBytes(res *op.Result) int {
 // sendBacklog sends one message from the backlog. At the end of the connection, it sends all
 // responses, and no events.
 func (c *conn) sendBacklog(last bool) error {
-	for flushes := c.out.flushes; len(c.out.backlog) > 0 && (last || c.out.flushes == flushes); {
-		next := c.out.backlog[0]
-		c.out.backlog[0] = postponed{}
-		c.out.backlog = c.out.backlog[1:]
+	c.out.wokenFirst = !c.out.wokenFirst
+	for flushes := c.out.flushes; c.out.hasBacklog() && (last || c.out.flushes == flushes); {
+		next := c.out.nextPostponed()
 
 		var err error
 		if next.answer != nil {
 			c.out.postponed--
 			c.out.heldFor--
+			c.refresh(next.answer)
 			err = c.answer(next.answer)
 		} else if !last {
 			next.watch.postponed = false
@@ -235,12 +210,49 @@ func (c *conn) sendBacklog(last bool) error {
 			return err
 		}
 	}
+
+	if err := c.releasePongs(); err != nil {
+		return err
+	}
 	return c.flush()
+}
+
+func (b *batch) hasBacklog() bool { return len(b.backlog)+len(b.woken) > 0 }
+
+// nextPostponed takes an entry of the backlog. Events get every other message, so that a short one
+// doesn't wait for a whole download, and a busy watch doesn't stop that.
+func (b *batch) nextPostponed() postponed {
+	from := &b.backlog
+	if len(b.woken) > 0 && (b.wokenFirst || len(b.backlog) == 0) {
+		from = &b.woken
+	}
+
+	next := (*from)[0]
+	(*from)[0] = postponed{}
+	*from = (*from)[1:]
+	return next
+}
+
+// refresh gives a read a state that is at least as new as the messages that have overtaken it.
+// Otherwise a client that applies messages as they arrive would keep an old value.
+func (c *conn) refresh(r *request) {
+	seen := op.Zxid(c.seen.Load())
+	if r.view == nil || r.info.Zxid >= seen {
+		return
+	}
+
+	r.view, r.err = c.viewAt(seen)
+	if r.err == nil {
+		r.info.Zxid = r.view.Zxid()
+	}
 }
 
 // unanswered returns the requests in the batch whose responses aren't encoded.
 func (b *batch) unanswered() []*request {
 	all := b.rest.answers
+	for _, p := range b.pongs.list {
+		all = append(all, p.r)
+	}
 	for _, p := range b.backlog {
 		if p.answer != nil {
 			all = append(all, p.answer)

@@ -10,7 +10,7 @@
 //	hello.go    handles the first frame, which may open or resume a session
 //	request.go  keeps the requests in progress within their limits; read.go and write.go start and answer them
 //	output.go   queues what is ready, and decides who sends it; batch.go encodes and writes it
-//	bulk.go     lets pings and other small messages pass a long download
+//	bulk.go     lets pings and other small messages pass a long download; heldpongs.go says when not
 //	watch.go    keeps the watches, and delivers their events; await.go is a read that waits for one event
 //	recipes.go  runs locks, elections and services for JSON clients, with participant.go
 //	session.go  sends keep-alives and answers pings, by the rules of package liveness
