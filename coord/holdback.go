@@ -135,39 +135,39 @@ func costOfAll(ops []op.Op) (sum cost) {
 	return sum
 }
 
-// readGuess is the expected size of a read in a transaction; 0 if unknown. Always assuming the
-// largest would allow only three such transactions in a round trip.
-type readGuess int
+// readGuess is the expected size of a read in a transaction. Always assuming the largest would
+// allow only three such transactions in a round trip.
+type readGuess struct{ bytes, samples int }
+
+// minSamples is above one, because in a race, only the losers read the node.
+const minSamples = 3
 
 // of returns the expected size of that many reads in that many transactions.
 func (g readGuess) of(gets, txns int) int {
 	most := int64(txns) * maxReadBytes
-	if g == 0 {
+	if g.samples < minSamples {
 		return int(most)
 	}
-	return int(min(most, 2*int64(g)*int64(gets)))
+	return int(min(most, 2*int64(g.bytes)*int64(gets)))
 }
 
 // learn takes the result of a transaction with reads. The guess rises at once, and falls slowly.
 func (g *readGuess) learn(res *op.Result) {
-	if res.Err != nil {
-		if res.Err.Code == op.WindowFull {
-			*g = maxReadBytes
-		}
+	switch {
+	case res.Err != nil && res.Err.Code == op.WindowFull:
+		g.bytes = maxReadBytes
+	case res.Err != nil && res.Err.Outcome != op.Decided:
 		return
 	}
 
-	*g = max(*g-*g/64, 1)
+	g.samples = min(g.samples+1, minSamples)
+	g.bytes -= g.bytes / 64
 	for i := range res.Results {
-		r := &res.Results[i]
-		size := 0
-		if r.Stat != nil { // also of a write, because the other branch often reads the same node
-			size = int(r.Stat.DataLength)
+		size := len(res.Results[i].Data)
+		for _, n := range res.Results[i].Nodes {
+			size += statBytes + len(n.Path) + len(n.Data)
 		}
-		for j := range r.Nodes {
-			size += statBytes + len(r.Nodes[j].Path) + len(r.Nodes[j].Data)
-		}
-		*g = max(*g, readGuess(size))
+		g.bytes = max(g.bytes, size)
 	}
 }
 
@@ -183,8 +183,10 @@ type upload struct {
 	answered, before int64     // bytes in the current period, and in the previous one
 }
 
-// leastRate is the bytes per second with which the base takes the session's whole timeout.
-const leastRate = 64 << 10
+const (
+	leastRate = 16 << 10 // bytes per second with which the base takes the session's whole timeout
+	leastBase = 64 << 10
+)
 
 // advance starts a new period if the current one is over.
 func (u *upload) advance(now time.Time, ttl time.Duration) {
@@ -207,5 +209,5 @@ func (u *upload) admits(c *call) bool {
 	if !c.ordered && u.keyed == 0 {
 		return true
 	}
-	return int64(u.ordered+u.keyed+c.cost.request) <= max(u.base, leastRate)+max(u.answered, u.before)
+	return int64(u.ordered+u.keyed+c.cost.request) <= max(u.base, leastBase)+max(u.answered, u.before)
 }

@@ -19,7 +19,7 @@ func TestRequestsPerRoundTrip(t *testing.T) {
 		want []int
 	}{
 		"small writes":                {&op.Set{Path: "/a", Data: make([]byte, 100)}, 0, []int{512, 512}},
-		"large writes":                {&op.Set{Path: "/a", Data: make([]byte, 1e5)}, 0, []int{9, 18, 36}},
+		"large writes":                {&op.Set{Path: "/a", Data: make([]byte, 1e5)}, 0, []int{2, 4, 8}},
 		"small reads in transactions": {get, 100, []int{3, 512}},
 		"large reads in transactions": {get, 6e4, []int{3, 3, 3}},
 	} {
@@ -35,7 +35,7 @@ func TestRequestsPerRoundTrip(t *testing.T) {
 			p.take(nil, 1<<30)
 			got = append(got, len(p.calls))
 			for _, id := range slices.Sorted(maps.Keys(p.calls)) {
-				p.reply(&frame.Reply{ID: id, Result: &op.Result{Results: []op.Result{{Stat: &op.Stat{DataLength: c.read}}}}})
+				p.reply(&frame.Reply{ID: id, Result: &op.Result{Results: []op.Result{{Data: make([]byte, c.read)}}}})
 			}
 		}
 		if !slices.Equal(got, c.want) {

@@ -132,7 +132,7 @@ func (p *pipeline) add(c *call) {
 		c.cost.answer += storedOverhead + len(pathOf(c.o)) // an error names the path
 	}
 	if len(p.ordered) == 0 { // the next burst may read other nodes, and meet other limits
-		p.window, p.readGuess = window, 0
+		p.window, p.readGuess = window, readGuess{}
 	}
 
 	c.ordered = p.session && c.read == nil && c.key == ""
