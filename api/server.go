@@ -52,7 +52,7 @@ type Server struct {
 	console  map[string]*router.Route // by path
 	conns    connCounts
 	shared   sharedBodies
-	tags     frontend.DirCache[tagIndex]
+	tags     frontend.DirCache[*serviceTags]
 	idle     handler.Idle
 	builds   chan struct{} // has a place for each large response that is being built
 	settings []Setting

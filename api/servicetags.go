@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
@@ -18,8 +19,18 @@ import (
 // tagIndex has the ids of a service's instances for each tag, in order.
 type tagIndex map[string][]string
 
-// fewInstances is the most that each of many woken requests decodes for itself.
-const fewInstances = 8
+// serviceTags is kept until its service changes.
+type serviceTags struct {
+	rareLookups atomic.Int64
+	index       atomic.Pointer[tagIndex]
+}
+
+const (
+	rarePart = 4 // a tag is rare if at most a quarter of the instances have it
+
+	// An index costs as much as several lookups, so a service that keeps changing gets none.
+	lookupsBeforeIndex = 4
+)
 
 // resolveService is handler.ResolveService with that shortcut.
 func resolveService(ctx context.Context, r handler.Request, in *spec.Resolve) (*spec.Instances, error) {
@@ -29,48 +40,46 @@ func resolveService(ctx context.Context, r handler.Request, in *spec.Resolve) (*
 		return handler.ResolveService(ctx, x, in)
 	}
 
-	// This must be the call's first read. With a turn, it could wait for a build that needs one.
-	index, newer, err := x.c.s.tags.Get(x.state, dir, func() (tagIndex, int, error) {
-		if err := x.c.weigh(int(size.Nodes)); err != nil {
-			return nil, 0, err
-		}
-		return readTags(ctx, x.state, in.Service)
+	tags, newer, _ := x.c.s.tags.Get(x.state, dir, func() (*serviceTags, int, error) {
+		return new(serviceTags), int(100*size.Nodes + size.Bytes), nil // an estimate for the index
 	})
-	if err != nil {
-		return nil, err
-	}
 	if newer {
 		return handler.ResolveService(ctx, x, in)
 	}
-
-	ids := index[slices.MinFunc(in.Tags, func(a, b string) int { return len(index[a]) - len(index[b]) })]
-	if len(ids) > fewInstances {
-		if err := x.c.weigh(frontend.ManyEvents); err != nil {
-			return nil, err
-		}
+	if index := tags.index.Load(); index != nil {
+		return handler.ResolveService(ctx, someChildren{x, dir, index.rarest(in.Tags)}, in)
 	}
-	return handler.ResolveService(ctx, someChildren{x, dir, ids}, in)
+
+	out, err := handler.ResolveService(ctx, x, in)
+	isRare := err == nil && int64(len(out.Instances)) <= size.Nodes/rarePart
+	if isRare && tags.rareLookups.Add(1) == lookupsBeforeIndex {
+		err = tags.read(ctx, x.state, in.Service)
+	}
+	return out, err
 }
 
-// readTags returns the index of a service, and its approximate memory.
-func readTags(ctx context.Context, v *fsm.View, service string) (tagIndex, int, error) {
-	const entryBytes = 64
-
+// read builds the index.
+func (t *serviceTags) read(ctx context.Context, v *fsm.View, service string) error {
 	all := frontend.StateConn{State: v, Auth: []op.Identity{op.Super}}
 	list, _, err := discovery.New(all).Resolve(ctx, service, discovery.Query{}, op.ReadOptions{})
+	if err != nil {
+		return err
+	}
 
-	index, bytes := tagIndex{}, 4*entryBytes
+	index := tagIndex{}
 	for _, x := range list {
-		bytes += entryBytes + len(x.ID)
-		for _, tag := range x.Tags {
+		slices.Sort(x.Tags)
+		for _, tag := range slices.Compact(x.Tags) { // an instance may repeat a tag
 			index[tag] = append(index[tag], x.ID)
 		}
 	}
-	for tag, ids := range index {
-		index[tag] = slices.Compact(ids) // an instance may repeat a tag
-		bytes += entryBytes + len(tag) + 16*cap(ids)
-	}
-	return index, bytes, err
+	t.index.Store(&index)
+	return nil
+}
+
+// rarest returns the instances of the tag that has the fewest.
+func (x tagIndex) rarest(tags []string) []string {
+	return x[slices.MinFunc(tags, func(a, b string) int { return len(x[a]) - len(x[b]) })]
 }
 
 // someChildren is a request whose only read is the listing of dir, and has only these children.
@@ -81,6 +90,9 @@ type someChildren struct {
 }
 
 func (x someChildren) Read(_ context.Context, o op.Op, _ op.ReadOptions) (*op.Result, error) {
+	if err := x.c.weigh(len(x.names)); err != nil {
+		return nil, err
+	}
 	x.c.s.metrics.SampleRead(o, x.c.who.Client)
 
 	page := &op.Result{Zxid: x.state.Zxid(), Nodes: make([]op.Node, 0, len(x.names))}

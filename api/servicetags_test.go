@@ -24,10 +24,13 @@ func TestLookupByTagFollowsChanges(t *testing.T) {
 		serviceWithPrimary(b, "db", 100)
 		expect := func(host int, query, want string) {
 			b.Helper()
-			var got struct{ Instances []struct{ ID string } }
-			body := askFrom(b, host, "/v1/services/db?"+query, "*/*").finish()
-			if err := json.Unmarshal([]byte(body), &got); err != nil || fmt.Sprint(got.Instances) != want {
-				b.Errorf("%s from host %d: got %.200s, want the instances %s", query, host, body, want)
+			for range lookupsBeforeIndex + 1 {
+				b.write(set("/other", "")) // or the response would be shared
+				var got struct{ Instances []struct{ ID string } }
+				body := askFrom(b, host, "/v1/services/db?"+query, "*/*").finish()
+				if err := json.Unmarshal([]byte(body), &got); err != nil || fmt.Sprint(got.Instances) != want {
+					b.Errorf("%s from host %d: got %.200s, want the instances %s", query, host, body, want)
+				}
 			}
 		}
 		expect(1, "tag=primary", "[{a}]")
@@ -49,10 +52,14 @@ func TestCostOfLookupByTag(t *testing.T) {
 	inBubble(t, Limits{}, func(b *bubble) {
 		allocations := func(service string, others int) float64 {
 			serviceWithPrimary(b, service, others)
-			return testing.AllocsPerRun(10, func() {
+			lookup := func() {
 				b.write(set("/other", ""))
 				askFrom(b, 1, "/v1/services/"+service+"?tag=eu&tag=primary", "*/*").finish()
-			})
+			}
+			for range lookupsBeforeIndex {
+				lookup()
+			}
+			return testing.AllocsPerRun(10, lookup)
 		}
 		if few, many := allocations("few", 30), allocations("many", 1000); many > 2*few {
 			t.Errorf("a lookup has %v allocations with 1,000 other instances, and %v with 30", many, few)

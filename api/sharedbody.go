@@ -91,19 +91,26 @@ func (c *call) shareContent(content string, encode func() []byte) *sharedBody {
 	return slot.body
 }
 
+// fewNodes is the most that each of many woken requests reads and encodes for itself.
+const fewNodes = 8
+
 // shareRead returns the body that build makes of the state v or a newer one. It must depend only on
-// that state, the URL, variant and the caller's rights. Errors and small bodies aren't shared.
+// that state, the URL, variant and the caller's rights. Errors aren't shared, and small bodies
+// only after a change has woken a request.
 //
 // One build runs at a time for a key, and uses the newest state. It therefore serves all requests that have waited for it, although
 // constant writes give each of them another v.
 func (c *call) shareRead(v *fsm.View, variant string, build func(*fsm.View) (*sharedBody, error)) (*sharedBody, error) {
 	defer c.endBuild()
 
-	// An empty slot without rights marks the request as large, so that not each of many woken
+	// An empty slot without rights marks a body as worth sharing, so that not each of many woken
 	// requests has to find that out.
 	key := bodyKey{route: c.route, request: strconv.Quote(c.arg) + variant + "?" + c.q.Without("since", "wait")}
 	if !c.s.shared.has(key) {
 		if b, err := c.buildSmall(v, build); !errors.Is(err, errNotSmall) {
+			if c.waited > 0 && c.weight > fewNodes {
+				c.s.shared.slot(key)
+			}
 			return b, err
 		}
 	}

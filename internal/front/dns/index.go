@@ -5,6 +5,7 @@ import (
 	"iter"
 	"net/netip"
 	"strings"
+	"sync"
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/frontend"
@@ -13,7 +14,7 @@ import (
 )
 
 // index has the instances of a service, so arranged that a query touches only those of its
-// response. It is immutable once it is built.
+// response. Queries share it.
 type index struct {
 	byTag   map[string]*targets // by the tag in lower case; "" has all instances
 	parents map[string]bool     // "eu", if there is a tag "v1.eu"
@@ -73,12 +74,6 @@ func newIndex(list []discovery.Instance) *index {
 			}
 		}
 	}
-
-	for _, all := range x.byTag {
-		all.srv.countDistinct()
-		all.a.countDistinct()
-		all.aaaa.countDistinct()
-	}
 	return x
 }
 
@@ -118,6 +113,8 @@ func (all *targets) add(t *target) {
 type pool struct {
 	list     []*target
 	withPort bool // otherwise targets that differ only in their ports are duplicates
+
+	counted  sync.Once // most pools are replaced before anyone asks for them
 	distinct int
 }
 
@@ -140,6 +137,8 @@ func (p *pool) countDistinct() {
 // draw yields the distinct targets of up to maxInstances instances, in random order. It is a
 // Fisher-Yates shuffle that notes its swaps in a map, and so needn't copy the list.
 func (p *pool) draw(random func(n int) int) iter.Seq[target] {
+	p.counted.Do(p.countDistinct)
+
 	return func(yield func(target) bool) {
 		seen := map[target]bool{}
 		shift := map[int]int{} // position i of the shuffled list has list[i+shift[i]]

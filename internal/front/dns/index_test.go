@@ -118,7 +118,6 @@ func TestQueryShowsEachChangeAtOnce(t *testing.T) {
 
 func TestDrawIsUniform(t *testing.T) {
 	p := pool{list: []*target{{host: "a"}, {host: "b"}, {host: "c"}, {host: "d"}}}
-	p.countDistinct()
 
 	const orders, each = 24, 200
 	random, counts := rand.New(rand.NewPCG(1, 1)), map[string]int{}
