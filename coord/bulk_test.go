@@ -21,6 +21,8 @@ import (
 	"github.com/coord-kv/coord/coord/coordtest"
 	"github.com/coord-kv/coord/coord/election"
 	"github.com/coord-kv/coord/coord/lock"
+	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
@@ -233,43 +235,71 @@ func TestTermsDontOverlapInBulk(t *testing.T) {
 	})
 }
 
-func TestPongOvertakesBulkInJSON(t *testing.T) {
-	for reads, want := range map[int]bool{50: true, 1000: false} { // a full pipeline could hide a loss
-		if got := pongOvertakes(t, reads); got != want {
-			t.Errorf("the pong behind %d reads is among the first 20 responses: %v, want %v", reads, got, want)
-		}
+func dialSlowly(t *testing.T, cluster *coordtest.Cluster, subprotocol string) *websocket.Conn {
+	d := websocket.Dialer{
+		Subprotocols: []string{subprotocol},
+		NetDialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return fourMbit(ok(cluster.Dialer()(ctx, network, addr))(t)), nil
+		},
 	}
+	ws, _, err := d.Dial("ws://"+strings.TrimPrefix(cluster.Endpoints()[0], "http://")+"/v1/ws", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { ws.Close() })
+	return ws
 }
 
-func pongOvertakes(t *testing.T, reads int) (early bool) {
+func TestBulkKeepsOrderOfJSON(t *testing.T) {
+	const last = 100
 	slowBubble(t, 1, 3e4, func(t *testing.T, cluster *coordtest.Cluster) {
-		d := websocket.Dialer{NetDialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			return fourMbit(ok(cluster.Dialer()(ctx, network, addr))(t)), nil
-		}}
-		ws, _, err := d.Dial("ws://"+strings.TrimPrefix(cluster.Endpoints()[0], "http://")+"/v1/ws", nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer ws.Close()
-
-		ping := reads + 2
-		go func() { // the member may read no more until its responses have been read
-			ws.WriteJSON(map[string]any{"id": 1, "op": "hello", "session": struct{}{}})
-			for id := 2; id < ping; id++ {
+		ws := dialSlowly(t, cluster, "coord.v1.json")
+		go func() {
+			ws.WriteJSON(map[string]any{"id": 1, "op": "hello"})
+			for id := 2; id < last; id++ {
 				ws.WriteJSON(map[string]any{"id": id, "op": "get", "path": "/bulk/0"})
 			}
-			ws.WriteJSON(map[string]any{"id": ping, "op": "ping"})
+			time.Sleep(time.Second)
+			ws.WriteJSON(map[string]any{"id": last, "op": "delete", "path": "/bulk/0"})
 		}()
 
-		for range 20 {
-			var response struct{ ID int }
-			if err := ws.ReadJSON(&response); err != nil {
-				t.Fatal(err)
+		for n := 1; n <= last; n++ {
+			var got struct {
+				ID    int
+				Error any
 			}
-			early = early || response.ID == ping
+			if err := ws.ReadJSON(&got); err != nil || got.Error != nil || (got.ID == last) != (n == last) {
+				t.Fatalf("response %d is %+v with the error %v, want all values and then the deletion", n, got, err)
+			}
 		}
 	})
-	return early
+}
+
+// A client of release 0.7 can fill its pipeline, and then can't read whether it has lost a lock.
+func TestPongWaitsBehindFullBulk(t *testing.T) {
+	for reads, want := range map[uint64]bool{50: true, 1000: false} {
+		slowBubble(t, 1, 1e5, func(t *testing.T, cluster *coordtest.Cluster) {
+			ws := dialSlowly(t, cluster, "coord.v1.bin")
+			b := frame.Append(nil, &frame.Hello{ID: 1})
+			for i := range reads {
+				b = frame.Append(b, &frame.Read{ID: 3 + i, Op: &op.Get{Path: "/bulk/0"}})
+			}
+			ws.WriteMessage(websocket.BinaryMessage, b)
+			time.AfterFunc(time.Second, func() { ws.WriteMessage(websocket.BinaryMessage, frame.Append(nil, &frame.Ping{ID: 2})) })
+
+			early := false
+			for range 20 {
+				_, message, err := ws.ReadMessage()
+				if err != nil {
+					t.Fatal(err)
+				}
+				early = early || frame.Kind(message[0]) == frame.KindPong
+			}
+			if early != want {
+				t.Errorf("the pong behind %d reads is among the first 20 messages: %v, want %v", reads, early, want)
+			}
+		})
+	}
 }
 
 // Transactions that succeed alone also succeed together.

@@ -15,7 +15,9 @@ import (
 //   - The reader leaves slow writes to the senders, so that it goes on reading pings.
 //   - On a congested connection, large output waits in a backlog, and all other output overtakes it.
 //
-// heldpongs.go has the exception.
+// heldpongs.go says when a pong doesn't overtake. A JSON connection never counts as congested,
+// because its client may rely on the order: a postponed read would be older than an event before
+// it, or else see a write that was sent after it. The Go client's parallel calls have no order.
 
 const (
 	// bulkBytes is the size of a message that the reader doesn't write, and after which a message
@@ -54,9 +56,14 @@ func (c *conn) mustHandOver(bytes int) bool {
 // wrote records the duration of a write.
 func (c *conn) wrote(began time.Duration) {
 	now := c.s.uptime()
-	if took := now - began; took >= slowWrite {
+	took := now - began
+	if took < slowWrite {
+		return
+	}
+
+	c.out.slowUntil = now + took // the reader gets as much time as it may have lost
+	if _, mayReorder := c.codec.(binCodec); mayReorder {
 		c.out.waited += took
-		c.out.slowUntil = now + took // the reader gets as much time as it may have lost
 	}
 }
 

@@ -22,6 +22,7 @@ type heldPongs struct {
 	list       []heldPong // empty without a backlog
 	now, until int
 	owned      iter.Seq[string] // the session's ephemeral nodes at the last look; may be nil
+	lookedAt   op.Zxid
 }
 
 // heldPong has its own time, so that a session that keeps releasing locks still gets pongs.
@@ -43,10 +44,29 @@ func (c *conn) noteLosses() {
 	}
 
 	h := &c.out.pongs
-	if h.owned != nil && !containsAll(s.Ephemerals(), h.owned) {
-		h.until = h.now + lossMessages
+	lost := false
+	switch {
+	case h.owned == nil:
+		lost = c.s.uptime() < c.session.unsureUntil
+	case h.lookedAt != v.Zxid():
+		lost = !containsAll(s.Ephemerals(), h.owned)
 	}
-	h.owned = s.Ephemerals()
+	h.owned, h.lookedAt = s.Ephemerals(), v.Zxid()
+
+	if lost { // the event may be the last of those that wait, and these get every other message
+		h.until = h.now + lossMessages + 2*c.wokenWithData()
+	}
+}
+
+// wokenWithData returns how many watches have events that are postponed, or are about to be.
+func (c *conn) wokenWithData() int {
+	n := len(c.out.woken)
+	for _, w := range c.out.rest.ready {
+		if !w.postponed && c.coversMuch(w) {
+			n++
+		}
+	}
+	return n
 }
 
 // containsAll reports whether all has each path of some. Both are sorted.

@@ -129,6 +129,7 @@ func (c *conn) greet(f *frame.Hello) (*frame.Welcome, error) {
 	c.session.seq = info.NextSeq - 1
 	if f.Resume != nil {
 		c.session.resumedAt = res.Zxid
+		c.session.unsureUntil = c.s.uptime() + w.TTL
 	}
 	return w, nil
 }
