@@ -28,8 +28,8 @@ type serviceTags struct {
 const (
 	rarePart = 4 // a tag is rare if at most a quarter of the instances have it
 
-	// An index costs as much as several lookups, so a service that keeps changing gets none.
-	lookupsBeforeIndex = 4
+	// An index costs as much as several lookups, so a service that changes after each gets none.
+	lookupsBeforeIndex = 2
 )
 
 // resolveService is handler.ResolveService with that shortcut.
