@@ -3,7 +3,7 @@ module github.com/coord-kv/coord/coord/discovery/grpcresolver
 go 1.26.0
 
 require (
-	github.com/coord-kv/coord v0.0.0-20261230101408-9756a48d93a1
+	github.com/coord-kv/coord v0.0.0-20261231214446-428131c6701b
 	google.golang.org/grpc v1.86.0
 )
 
