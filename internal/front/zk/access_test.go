@@ -61,10 +61,7 @@ func TestRules(t *testing.T) {
 
 		w.admin(&op.RemoveToken{Account: "shop", Name: "first"})
 		c.expectClosed()
-		time.Sleep(time.Second)
-		if w.alive(c) {
-			w.Error("the session outlives its token")
-		}
+		w.expectExpiry(c)
 	})
 }
 

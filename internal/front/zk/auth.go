@@ -48,6 +48,13 @@ func (c *conn) login(who *access.Caller, text string) error {
 		if ignored != nil {
 			c.reportToken(ignored)
 		}
+
+		// A resumed session may hold locks, so it gets no AuthFailed. After that, Curator would
+		// report neither the disconnection nor the expiry.
+		if resumed := c.epoch != 1; resumed && errors.Is(err, &op.Error{Code: op.Unauthenticated}) {
+			c.barForToken()
+			c.close(authFailed, "error", err)
+		}
 		return err
 	}
 	if err := c.s.Guard.CheckUserName(name); err != nil {
@@ -99,11 +106,13 @@ func (c *conn) become(q request, who *access.Caller, err error) (ok bool) {
 	return true
 }
 
-// failAuth responds with AuthFailed, and ends the connection.
+// failAuth reports a failed login, and ends the connection with AuthFailed unless it is closed.
 func (c *conn) failAuth(q request, why *reason, err *op.Error) {
 	c.s.Metrics.AuthFailed("bad_credentials")
 	c.done(q, q.opcode.String(), err)
-	c.refuse(q, 0, jute.AuthFailed)
+	if c.state.Load() != closed {
+		c.refuse(q, 0, jute.AuthFailed)
+	}
 	c.finish(why, "error", err.Detail)
 }
 
@@ -113,11 +122,10 @@ func (c *conn) follow(who *access.Caller) {
 		return
 	}
 	c.s.Guard.Follow(who, func(err *op.Error) {
-		c.close(revoked, "error", err.Error())
-		// With its password alone, the client of a revoked token could resume the session and keep its locks.
 		if hasScheme(who.Auth, "user") {
-			c.s.Member.DoLater(&op.Request{Session: c.id, Auth: who.Auth, Op: &op.CloseSession{Session: c.id, Killed: true}}, func(*op.Result) {})
+			c.barForToken()
 		}
+		c.close(revoked, "error", err.Error())
 	})
 }
 

@@ -36,7 +36,7 @@ func TestPortableSessionOfAnother(t *testing.T) {
 	for name, misbehave := range map[string]func(*client){
 		"hangs up":       func(c *client) { c.Close() },
 		"reads":          func(c *client) { c.call(jute.NoAuth, jute.OpExists, read("/", false)) },
-		"fails to login": func(c *client) { c.call(jute.AuthFailed, jute.OpAuth, digest(token[:len(token)-1]+"b")) },
+		"fails to login": func(c *client) { c.Call(jute.OpAuth, digest(token[:len(token)-1]+"b")) },
 		"closes it":      closeSession,
 		"logs in as another user": func(c *client) {
 			closeSession(c.logIn(newLogin(alice)))
