@@ -44,7 +44,7 @@ func TestReleaseWithUsedKeyAtVersion7(t *testing.T) {
 	f.must("POST", "/v1/locks/x", "")
 }
 
-// A member of release 0.7 marks the lease of a registration only by its name.
+// At state version 7, the lease of a registration may be marked only by its name.
 func TestLeaseOfOldRegistration(t *testing.T) {
 	const instance = "/v1/services/web/instances/a"
 	f, lease := leaseAtVersion7(t, "web/a")

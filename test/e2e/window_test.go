@@ -115,7 +115,7 @@ func startRelease(t *testing.T, r release, program string) *cluster {
 func expectClientsRefuse(t *testing.T, p *process) {
 	t.Helper()
 	want := "runs a release before " + support.OldestRelease + ", which is too old for this client: " + support.WayToUpgrade
-	for _, args := range []string{"get /", "status", "doctor", "members", "members may-stop", "queues pop jobs", "watch /"} {
+	for _, args := range []string{"get /", "export /", "status", "doctor", "members", "members may-stop", "queues pop jobs", "watch /"} {
 		expectOutput(t, 1, want, []string{"COORD_ENDPOINTS=" + p.http}, append([]string{binary}, strings.Fields(args)...)...)
 	}
 	expectOutput(t, 0, want, nil, binary, "set", "/written", "x", "-e", p.http)

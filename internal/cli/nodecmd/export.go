@@ -20,7 +20,7 @@ import (
 )
 
 func newExport(g *command.Globals) *cobra.Command {
-	in := &spec.Export{ZooKeeper: true}
+	in := &spec.Export{}
 	c := &cobra.Command{
 		Use:   "export PATH [FILE]",
 		Short: "Write a subtree as a YAML or JSON file",
@@ -63,10 +63,6 @@ func export(ctx context.Context, a *command.Invocation, args []string, in *spec.
 		in.Format = string(treefile.JSON)
 	}
 	text, err := fetchFile(ctx, a, in)
-	if err != nil && isBadRequest(err) { // members of release 0.7 refuse the parameter
-		in.ZooKeeper = false
-		text, err = fetchFile(ctx, a, in)
-	}
 	if err != nil {
 		return exportFailed(a, err, args[0])
 	}
@@ -87,11 +83,6 @@ func export(ctx context.Context, a *command.Invocation, args []string, in *spec.
 	}
 	a.Note("%s is exported to %s", args[0], file)
 	return nil
-}
-
-func isBadRequest(err error) bool {
-	e, _ := errors.AsType[*command.Error](command.Failed(err, "export"))
-	return e.Code == command.ExitUsage
 }
 
 func fetchFile(ctx context.Context, a *command.Invocation, in *spec.Export) (text []byte, err error) {
@@ -117,12 +108,9 @@ func exportFailed(a *command.Invocation, err error, root string) error {
 }
 
 func exportRequest(a *command.Invocation, in *spec.Export) *coord.Request {
-	query := url.Values{"format": {in.Format}}
+	query := url.Values{"format": {in.Format}, "zookeeper": {"true"}}
 	if in.At != "" {
 		query.Set("at", in.At)
-	}
-	if in.ZooKeeper {
-		query.Set("zookeeper", "true")
 	}
 	if in.ForRestore {
 		query.Set("for_restore", "true")

@@ -128,9 +128,9 @@ func resolveToken(ctx context.Context, x Acquirer, k *grantKind) (op.Zxid, error
 	}
 	lookUp := &op.Txn{Then: []op.Op{&op.Exists{Path: path}}}
 
-	// Programs send one key with all requests of a job, and none of them repeats another. Members
-	// of release 0.7 find only the plain key, so that comes first while they may get the
-	// repetition.
+	// Programs send one key with all requests of a job, and none of them repeats another. At a
+	// lower state version, other members store and look for the plain key first, so this one must
+	// too: any of them may get the repetition.
 	if x.StateVersion() >= stateversion.SeparateReleaseKeys {
 		x.SeparateKey()
 	}

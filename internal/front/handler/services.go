@@ -147,7 +147,7 @@ func UpdateInstance(ctx context.Context, x Request, in *spec.InstanceStatus) (*s
 	}
 	mine := bytes.Equal(s.Metadata, RegistrationLease(&in.InstanceName))
 
-	// Members of release 0.7 give that lease only a name, and record no replacement.
+	// At a lower state version, that lease may have only a name, and no record of a replacement.
 	if x.StateVersion() < stateversion.MarkedLeases && s.Name == in.Service+"/"+in.Instance {
 		mine = true
 	}

@@ -3,7 +3,6 @@ package view
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -95,18 +94,6 @@ func configs(ctx context.Context, x handler.Request, q *Query) (any, error) {
 			return spec.ConfigVersion{App: app}, err
 		}
 		return history.Versions[0].ConfigVersion, nil
-	})
-}
-
-// config lists the beginnings of an application's values. During an upgrade, it serves the pages
-// that have come from members of release 0.7.
-func config(ctx context.Context, x handler.Request, q *Query) (any, error) {
-	c, err := appconfig.New(x).Get(ctx, q.Name, op.ReadOptions{})
-	if err != nil {
-		return nil, err
-	}
-	return describe(cut(slices.Sorted(maps.Keys(c.Values)), 0, q), func(key string) (any, error) {
-		return map[string]string{"key": key, "value": preview([]byte(c.Values[key]))}, nil
 	})
 }
 

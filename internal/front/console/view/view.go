@@ -52,7 +52,7 @@ func All(past *vitals.Past) map[string]View {
 	return map[string]View{
 		"children": children, "events": h.events, "rights": rights, "places": places, "search": search, "find": find,
 		"locks": locks, "lock": showLock, "elections": elections, "election": election, "sessions": sessions, "session": session,
-		"services": h.services, "service": service, "queues": queues, "queue": queueItems, "configs": configs, "config": config,
+		"services": h.services, "service": service, "queues": queues, "queue": queueItems, "configs": configs,
 		"application": application, "attention": h.attention, "ephemerals": ephemerals,
 	}
 }
