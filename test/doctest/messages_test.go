@@ -53,6 +53,7 @@ var namedByReleases = map[string][]string{
 	"configuration.md":                    {"data-dir"},
 	"discovery.md":                        {"coord services"},
 	"export.md":                           {"coord import", "format"},
+	"guarantees.md#transfers":             {"forced"},
 	"history.md":                          {"journal-size", "coord undo"},
 	"http-reference.md#operations":        {"create"},
 	"install.md":                          {"systemd"},
@@ -60,13 +61,16 @@ var namedByReleases = map[string][]string{
 	"kubernetes.md":                       {"values", "restore", "kubernetes-manifests.md"},
 	"kubernetes.md#when-the-majority-is-lost": {"restore"},
 	"locks.md":                               {"cron.md"},
+	"node.md":                                {"coordkv"},
 	"operations.md":                          {"majority"},
 	"operations.md#exit-codes":               {"older copy", "damaged"},
 	"operations.md#lost-files":               {"backup"},
 	"other-languages.md":                     {"python.md", "deadline"},
 	"performance.md":                         {"bench"},
 	"proxies.md":                             {"x-coord-path"},
+	"python.md":                              {"coordkv"},
 	"recipes.md":                             {"cron.md"},
+	"retries.md#how-many-writes-a-second":    {"principal_keys"},
 	"runbooks.md#coordbackupmissing":         nil,
 	"runbooks.md#coordcertificateexpiring":   nil,
 	"runbooks.md#coordclusterdown":           nil,
@@ -93,6 +97,7 @@ var namedByReleases = map[string][]string{
 	"runbooks.md#coordreadonly":              nil,
 	"runbooks.md#coordrequesterrors":         nil,
 	"runbooks.md#coordrequestsslow":          nil,
+	"runbooks.md#coordretrylimitnear":        nil,
 	"runbooks.md#coordsessionexpiryburst":    nil,
 	"runbooks.md#coordslowfsync":             nil,
 	"runbooks.md#coordstaleholderfenced":     nil,
@@ -100,9 +105,12 @@ var namedByReleases = map[string][]string{
 	"runbooks.md#coordtwoleaderssameterm":    nil,
 	"runbooks.md#coordwatcherstooslow":       nil,
 	"runbooks.md#coordwatchhistorytooshort":  nil,
-	"upgrading.md":                           {"skipping a release"},
-	"websocket.md":                           {"coord.v1.json", "close"},
-	"zookeeper-move.md":                      {"move.sh"},
+
+	"troubleshooting.md#read-only-file-system": {"systemd"},
+
+	"upgrading.md":      {"skipping a release"},
+	"websocket.md":      {"coord.v1.json", "close"},
+	"zookeeper-move.md": {"move.sh"},
 }
 
 // TestPagesNamedByReleases: what a release points to still leads to the right text.

@@ -237,9 +237,9 @@ var table = map[op.Code]Info{
 	op.InvalidACL: {
 		Title: "The access control list is not valid", Status: 422, Exit: 2, ZooKeeper: -114,
 		HTTP: "Give each entry a scheme (world, auth, user, digest, ip, x509, sasl), an id of that scheme, and permissions of the letters " +
-			"cdrwa. sasl and entries without permissions need state version 3.",
+			"cdrwa.",
 		Command: "write each entry as scheme:id:permissions, such as world:anyone:r",
-		Go:      "Give each entry a scheme and an id of that scheme. sasl and entries without permissions need state version 3.",
+		Go:      "Give each entry a scheme and an id of that scheme.",
 	},
 	op.InvalidConfig: {
 		Title: "The configuration is not valid", Status: 422, Exit: 2, ZooKeeper: -114,
