@@ -553,7 +553,15 @@ func (c *call) propose(session op.SessionID, o op.Op) (*op.Result, error) {
 		return nil, problem.Located(c.withCurrent(res), o, len(checks))
 	}
 	c.setZxid(res.Zxid)
-	return handler.Unfenced(len(checks), o, res), nil
+
+	// The result of a key may be that of a request with another number of fencing tokens.
+	own := 1
+	if t, ok := o.(*op.Txn); ok && res.Else {
+		own = len(t.Else)
+	} else if ok {
+		own = len(t.Then)
+	}
+	return handler.Unfenced(max(0, len(res.Results)-own), o, res), nil
 }
 
 // withCurrent adds the stat of the existing node to a node_exists error, if the caller may read the node. This member has applied
