@@ -59,14 +59,14 @@ func (s *Selector) Actions(session op.SessionID, ops ...op.Op) (all []Step) {
 	return all
 }
 
-// isRoutine reports whether an action makes a new node or deletes a subtree. Neither changes the
-// protection of a node that stays. before has the earlier operations of the transaction.
+// isRoutine reports whether an action makes a new node, which neither destroys data nor changes its
+// protection. before has the earlier operations of the transaction.
 func isRoutine(a Action, before []op.Op) bool {
 	if a.Op == op.VerbSetQuota.String() && len(before) > 0 { // each new queue sets one
 		x, ok := before[len(before)-1].(*op.Create)
 		return ok && x.Path == a.Path && !x.Replace && !x.Sequence
 	}
-	return a.Op == op.VerbCreate.String() || a.Op == deleteRecursive
+	return a.Op == op.VerbCreate.String()
 }
 
 func (s *Selector) action(session op.SessionID, o op.Op) (a Action, recorded bool) {

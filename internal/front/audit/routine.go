@@ -15,7 +15,7 @@ const (
 )
 
 // similarity is what similar records have in common. It has the detail and the place in the tree,
-// so that an application's steady writes hide neither a new ACL, nor the deletion of its directory.
+// so that an application's steady writes hide neither a new ACL, nor a node in another place.
 type similarity struct {
 	caller, token, op, detail string
 	top                       string // first name in the path
