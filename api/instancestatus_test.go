@@ -23,33 +23,62 @@ func (o *outage) wantStatus(status string) {
 	}
 }
 
+// TestPassingFromOperator has the programs of each release. Where two of them send the same
+// requests and expect different results, the comment names the one that isn't served.
 func TestPassingFromOperator(t *testing.T) {
-	inOutage(t, "it sets the status", func(o *outage) {
-		s := o.session()
-		o.want(201, s, instance+` {"address":"10.0.0.1","port":1,"status":"critical","reason":"starting"}`)
-		o.want(200, nil, setPassing)
-		o.wantStatus("passing")
+	type step struct {
+		own     bool // in the instance's session
+		request string
+	}
+	report := func(health string) step { return step{true, "PATCH /v1/services/x/instances/i {" + health + "}"} }
+	register := func(health string) step { return step{true, instance + ` {"address":"10.0.0.1","port":1,` + health + "}"} }
+	disable, enable := step{request: setCritical}, step{request: setPassing}
+	const (
+		passing  = `"status":"passing"`
+		warning  = `"status":"warning"`
+		critical = `"status":"critical"`
+		reason   = `,"reason":"no database"`
+	)
 
-		o.want(200, s, `PATCH /v1/services/x/instances/i {"status":"warning"}`)
-		o.want(200, nil, setPassing)
-		o.wantStatus("passing")
-	})
-	inOutage(t, "it only ends an override, however often it arrives", func(o *outage) {
-		o.want(201, o.session(), instance+` {"address":"10.0.0.1","port":1,"status":"warning"}`)
-		o.want(200, nil, setCritical)
-		for range 3 {
-			o.want(200, nil, setPassing)
-			o.wantStatus("warning")
-		}
-	})
-	inOutage(t, "it doesn't hide a report", func(o *outage) {
-		s := o.session()
-		o.want(201, s, instance+` {"address":"10.0.0.1","port":1,"status":"critical","reason":"starting"}`)
-		o.want(200, s, setCritical)
+	for _, test := range []struct {
+		name, registered string
+		steps            []step
+		want             string // after an operator's passing, however often that arrives
+	}{
+		{"all: a repair ends", passing, []step{disable}, "passing"},
+		{"all: a repair ends after a registration", passing, []step{disable, register(passing)}, "passing"},
+		{"all: the instance has recovered", passing, []step{report(critical), disable, report(passing)}, "passing"},
 
-		o.want(200, nil, setPassing)
-		o.wantStatus("critical")
-	})
+		// In 0.7, the status of a registration stays.
+		{"0.6, 0.8: smoke test", critical, nil, "passing"},
+		{"0.6, 0.8: smoke test with a reason", critical + reason, nil, "passing"},
+
+		// In 0.6, passing replaces a report.
+		{"0.7, 0.8: sick before a repair", warning, []step{disable}, "warning"},
+		{"0.7, 0.8: sick during a repair", passing, []step{disable, report(critical)}, "critical"},
+		{"0.7, 0.8: report with a reason", critical, []step{report(critical + reason)}, "critical"},
+
+		// In 0.6 and 0.8, passing replaces a report without a reason.
+		{"0.7: report", passing, []step{report(critical)}, "critical"},
+		{"0.7: warning after a smoke test", critical, []step{enable, report(warning)}, "warning"},
+		{"0.7: report of the first status", critical, []step{report(critical)}, "critical"},
+		{"0.7: report by a registration", passing, []step{register(critical)}, "critical"},
+		{"0.7: the same registration again", critical, []step{register(critical)}, "critical"},
+	} {
+		inOutage(t, test.name, func(o *outage) {
+			s := o.session()
+			o.want(201, s, register(test.registered).request)
+			for _, step := range test.steps {
+				o.want(200, map[bool]*reply{true: s}[step.own], step.request)
+			}
+
+			for range 3 {
+				o.want(200, nil, setPassing)
+				o.wantStatus(test.want)
+			}
+		})
+	}
+
 	inOutage(t, "it doesn't hide a failing check", func(o *outage) {
 		session, err := o.Client(o.T).Session(o.Context())
 		if err != nil {

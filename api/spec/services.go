@@ -42,8 +42,8 @@ var (
 		Summary: "Change the status of an instance, whoever has registered it",
 		Detail: "Unless `Coord-Session` is the instance's own session, `warning` and `critical` are an override: the ID has no better status, " +
 			"even if it is registered again, until such a request sets `passing` or the ID is removed without `Coord-Session`. " +
-			"If there is no override, `passing` sets the status, unless the instance has reported that with a `reason` since its " +
-			"registration, or had it when an override ended. " +
+			"If there is no override, `passing` replaces the status with which the instance has registered, unless it has " +
+			"since reported a status, by `PATCH` or another `PUT`, or had an override. " +
 			"A session whose own instance has been replaced gets `not_holder`.",
 		Answer: "The instance as it is now.",
 	})

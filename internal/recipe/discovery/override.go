@@ -13,9 +13,8 @@ import (
 // An override is a status other than passing that an operator has set: any client but the instance's own session. Until an
 // operator ends it, the instance with this id has no better status, whatever it reports and however often it registers.
 //
-// An operator's passing ends the override. If there is none, it replaces the instance's own status,
-// unless the instance has reported that with a reason since its registration, or had it when an
-// override ended.
+// An operator's passing ends the override. If there is none, it replaces the status with which the
+// instance has registered, unless there has been a report or an override since.
 //
 // The override is a persistent node, because sessions and programs end during a repair. It is below /history, which the rule
 // of the service covers, and where it can't collide with an id. It is set in one transaction with the instance's node, so a
@@ -92,7 +91,7 @@ func (r *Registry) override(ctx context.Context, x Instance, set health) (Instan
 			x.own = own // so that a repetition of this request changes nothing
 		}
 		return x, []op.Op{&op.Delete{Path: path, If: op.Always}}, nil
-	case own.Status != Passing && (x.own.Status != "" || (own.Reason != "" && !x.Created())):
+	case own.Status != Passing && (x.own.Status != "" || !x.Created()):
 		// A check that goes on failing isn't reported again, so the instance would look healthy for
 		// ever.
 		return x, nil, nil
