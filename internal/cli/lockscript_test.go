@@ -42,8 +42,16 @@ func (s lockScript) loseSession() {
 	s.must("sessions", "kill", os.Getenv("COORD_SESSION"))
 }
 
-// TestNextLockOfScript: the next lock gets a new session only if the script has released all locks
-// of the session that has ended.
+func (s lockScript) failToRelease(name string, flags ...string) {
+	s.Helper()
+	if r := execute(s.Context(), "", append([]string{"locks", "release", name}, flags...)...); r.code == 0 {
+		s.Fatalf("the release of %q has succeeded; want an error", name)
+	}
+}
+
+// TestNextLockOfScript has the scripts of each release. Once their session has ended, those of 0.6
+// expect no new one, those of 0.7 always, and those of 0.8 (without a number) unless a lock is
+// lost. Where they differ, no script may go on without a lock on which it still relies.
 func TestNextLockOfScript(t *testing.T) {
 	t.Setenv("COORD_ENDPOINTS", startMember(t))
 	t.Setenv("COORD_TIMEOUT", slowest.String())
@@ -54,8 +62,77 @@ func TestNextLockOfScript(t *testing.T) {
 	for i, c := range []struct {
 		name    string
 		before  func(s lockScript, a, b string)
-		refusal string // part of the message; "" if the next lock gets a new session
+		again   []string // unless nil, the next lock is a, with these flags
+		refusal string   // part of the message; "" if the next lock gets a new session
 	}{
+		{name: "0.6: loop that unsets the session", before: func(s lockScript, a, _ string) {
+			s.acquire(a)
+			s.loseSession()
+			s.Setenv("COORD_SESSION", "")
+		}},
+		{name: "0.6: session of the user", again: []string{}, refusal: "session_expired", before: func(s lockScript, a, _ string) {
+			s.acquire(a)
+			s.Setenv("COORD_LOCK_SESSION", "")
+			s.loseSession()
+			s.failToRelease(a)
+		}},
+		{name: "0.6: second slot after a lost one", again: []string{"--limit", "2"}, refusal: "was lost", before: func(s lockScript, a, _ string) {
+			s.acquire(a, "--limit", "2")
+			s.loseSession()
+		}},
+		{name: "0.6: inner loop under a lost lock", again: []string{}, refusal: "was lost", before: func(s lockScript, a, b string) {
+			s.acquire(b)
+			s.acquire(a)
+			s.loseSession()
+			s.failToRelease(a)
+		}},
+		{name: "0.6: one of two lost slots released", refusal: "was lost", before: func(s lockScript, a, _ string) {
+			s.acquire(a, "--limit", "2")
+			token := s.acquire(a, "--limit", "2")
+			s.loseSession()
+			s.failToRelease(a)
+			s.failToRelease(a, "--token", token)
+		}},
+		{name: "0.6: release of another grant", refusal: "was lost", before: func(s lockScript, a, _ string) {
+			s.acquire(a)
+			s.loseSession()
+			s.failToRelease(a, "--token", "1")
+		}},
+		{name: "0.7: late release", before: func(s lockScript, a, b string) {
+			token := s.acquire(a, "--limit", "2")
+			s.acquire(b)
+			s.loseSession()
+			s.failToRelease(b)
+			s.failToRelease(a, "--token", token)
+		}},
+		{name: "0.7: late release without the list", before: func(s lockScript, a, _ string) {
+			s.acquire(a)
+			s.Setenv("COORD_SESSION_LOCKS", "")
+			s.loseSession()
+			s.failToRelease(a)
+		}},
+		{name: "0.7: release during an outage", before: func(s lockScript, a, _ string) {
+			s.acquire(a)
+			s.failToRelease(a, "--timeout", "1ns")
+			s.loseSession()
+		}},
+		{name: "0.7: release of a broken lock", before: func(s lockScript, a, b string) {
+			s.acquire(a)
+			s.acquire(b)
+			s.must("locks", "break", a, "-y")
+			s.failToRelease(a)
+			s.release(b)
+		}},
+		{name: "0.7: loop that lets its lock expire", again: []string{}, before: func(s lockScript, a, _ string) {
+			s.acquire(a)
+			s.loseSession()
+		}},
+		{name: "0.7: lost, acquired again and released", before: func(s lockScript, a, _ string) {
+			s.acquire(a)
+			s.loseSession()
+			s.acquire(a)
+			s.release(a)
+		}},
 		{name: "released", before: func(s lockScript, a, _ string) {
 			s.acquire(a)
 			s.release(a)
@@ -149,13 +226,17 @@ func TestNextLockOfScript(t *testing.T) {
 			for _, name := range []string{"COORD_SESSION", "COORD_LOCK_SESSION", "COORD_SESSION_LOCKS"} {
 				t.Setenv(name, "")
 			}
-			c.before(lockScript{t}, fmt.Sprint("a, b=", i), fmt.Sprint("b", i))
+			a, next := fmt.Sprint("a, b=", i), fmt.Sprint("next", i)
+			c.before(lockScript{t}, a, fmt.Sprint("b", i))
+			if c.again != nil {
+				next = a
+			}
 
 			want := 0
 			if c.refusal != "" {
 				want = 3
 			}
-			r := execute(t.Context(), "", "locks", "acquire", fmt.Sprint("next", i))
+			r := execute(t.Context(), "", append([]string{"locks", "acquire", next}, c.again...)...)
 			if r.code != want || !strings.Contains(r.err, c.refusal) {
 				t.Errorf("the next acquire:\n%s\nwant the exit code %d, and %q", r.show(), want, c.refusal)
 			}

@@ -255,8 +255,8 @@ func transfer(g *command.Globals) *cobra.Command {
 begins when it has stopped. This command doesn't wait for that; coord elections watch shows it.
 
 A leader that hangs is removed after a grace period: its ttl, but at least 15s, and with coord elect its --ttl
-plus --grace plus 5s. To remove it sooner, end its session with coord sessions close. The history shows who has
-transferred the leadership.
+plus --grace plus 5s. To remove it sooner, end its session with coord sessions close ID --kill. The history shows
+who has transferred the leadership.
 
 The transfer is forced if one of the two runs a client of release 0.6 or earlier, or if you may not create nodes
 in the election. The new leader then begins at once, while the old one is still stopping.`,

@@ -308,9 +308,10 @@ can share it, and it ends when the last one is released.
 COORD_SESSION and COORD_SESSION_SECRET. COORD_LOCK_SESSION marks a session that was made for a lock, and
 COORD_SESSION_LOCKS lists its locks. A further lock has the ttl of that session, so leave out --ttl.
 
-Once that session has ended, the next lock gets a new one if all its locks are known to have been released. Otherwise
-the command fails, so that the script doesn't go on without a lock. A release is known while the lock's history has it.
-coord locks release also marks at least your last 1,000 releases with empty files in $TMPDIR/coord-locks-UID. To get a
+Once that session has ended, the next lock gets a new one, unless the script would go on without another lock of the old
+one; then the command fails. A lock doesn't count if the script has released it or tried to, or now asks for it again.
+A request for a semaphore's slot doesn't replace a lost one. A release is known while the lock's history has it.
+coord locks release also marks at least your last 1,000 attempts with empty files in $TMPDIR/coord-locks-UID. To get a
 new session without this check, unset COORD_SESSION after the last release.
 
 Exit code 3: the session has ended. Exit code 4: the lock is held.`,
@@ -340,6 +341,8 @@ Exit code 3: the session has ended. Exit code 4: the lock is held.`,
 
 			got, answer, err := coord.Ask(ctx, a.Client, spec.AcquireLock, &in, w.Header())
 			if madeForLock && errors.Is(err, coord.ErrSessionExpired) {
+				// The script gets this lock back. But a slot may be meant as a further one.
+				earlier = slices.DeleteFunc(earlier, func(l scriptLock) bool { return l.name == in.Name && in.Limit <= 1 })
 				if len(earlier) > 0 {
 					return endedWith(command.Failed(err, "acquire lock %q", args[0]), w.Session, earlier[0])
 				}
@@ -408,14 +411,11 @@ func releaseLock(g *command.Globals) *cobra.Command {
 			in.Name = args[0]
 			released, answer, err := coord.Ask(ctx, a.Client, spec.ReleaseLock, &in, withKey(w))
 			if err != nil {
+				markReleased(w, listedToken(in))
 				return lockHeld(command.Failed(err, "release lock %q", args[0]), args[0])
 			}
 
-			if w.Session == os.Getenv("COORD_LOCK_SESSION") {
-				// A message would make cron send mail for each run on a read-only file system. If
-				// the mark is ever missed, the next acquire says so.
-				_ = addReleaseMark(w.Secret, command.Decimal(released.Token))
-			}
+			markReleased(w, command.Decimal(released.Token))
 			if a.Output == "json" {
 				a.Out.JSON(answer.Body)
 			}

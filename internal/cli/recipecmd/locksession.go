@@ -15,11 +15,11 @@ import (
 )
 
 // The session that coord locks acquire makes for a script ends with its last release, but stays in
-// the script's environment. The next lock may get a new session only if no lock was lost with the
-// old one: otherwise the script's keep-alives would succeed again, and it would go on without that
-// lock. The cluster keeps nothing of an ended session, and coord locks release can't change the
-// environment. So the environment lists the locks, and release marks or their histories say how
-// they ended.
+// the script's environment. The next lock may get a new session only if the script relies on no
+// lock of the old one: otherwise its keep-alives would succeed again, and it would go on without
+// that lock. The cluster keeps nothing of an ended session, and coord locks release can't change
+// the environment. So the environment lists the locks, and release marks or their histories say
+// how they ended.
 
 // scriptLock is a lock that the script has acquired.
 type scriptLock struct {
@@ -43,8 +43,29 @@ func scriptLocks() (locks []scriptLock) {
 	return locks
 }
 
+// listedToken returns the token of the script's lock that a release means, or "" if that isn't
+// exactly one.
+func listedToken(in spec.LockToken) string {
+	meant := slices.DeleteFunc(scriptLocks(), func(l scriptLock) bool {
+		other := l.name != in.Name || (in.Token != 0 && l.token != command.Decimal(in.Token))
+		return other || hasReleaseMark(command.SessionSecret(), l.token)
+	})
+	if len(meant) != 1 {
+		return ""
+	}
+	return meant[0].token
+}
+
+func markReleased(w command.WriteOptions, token string) {
+	if token != "" && w.Session == os.Getenv("COORD_LOCK_SESSION") {
+		// A message would make cron send mail for each run on a read-only file system. If the mark
+		// is ever missed, the next acquire says so.
+		_ = addReleaseMark(w.Secret, token)
+	}
+}
+
 // unreleasedLocks returns the script's locks, except those that this session is known to have
-// released.
+// released, or tried to.
 func unreleasedLocks(ctx context.Context, a *command.Invocation, session string) []scriptLock {
 	locks := scriptLocks()
 	for i, l := range locks {

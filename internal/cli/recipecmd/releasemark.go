@@ -11,8 +11,8 @@ import (
 )
 
 // A release mark is an empty file by which coord locks release tells the script's next acquire that
-// a grant wasn't lost. The lock's history says that too, but a busy cluster forgets it while the
-// script sleeps.
+// the script is done with a grant. The lock's history lacks a release that has failed, and a busy
+// cluster forgets the others while the script sleeps.
 //
 // Marks are in the temporary directory, because services often have no home. Other users can write
 // there, so a mark's name derives from the session's secret, and no other file is ever changed.
