@@ -1,10 +1,23 @@
 package cli
 
 import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"net"
 	"os"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/barrier"
+	"github.com/coord-kv/coord/coord/election"
+	membership "github.com/coord-kv/coord/coord/group"
+	"github.com/coord-kv/coord/coord/lock"
+	"github.com/coord-kv/coord/coord/once"
+	"github.com/coord-kv/coord/coord/queue"
+	"github.com/coord-kv/coord/internal/cli/command"
 )
 
 // eval sets the variables that a command prints for a shell.
@@ -67,5 +80,120 @@ func TestTxnKeyAndSession(t *testing.T) {
 
 			d.shows(d.shell("coord txn -f txn.json --timeout 1s"), os.ExpandEnv("--session $COORD_SESSION --idempotency-key"))
 		})
+	})
+}
+
+// wrap opens a session, and sets the variables of a program that runs under it.
+func (d *drill) wrap(c *coord.Client) *coord.Session {
+	s, err := c.Session(d.Context())
+	d.check(err)
+	d.check(os.WriteFile("secret", []byte(base64.RawURLEncoding.EncodeToString(s.Secret())+"\n"), 0o600))
+
+	d.Setenv("COORD_SESSION", s.ID())
+	d.Setenv("COORD_SESSION_SECRET", "")
+	d.Setenv("COORD_SESSION_SECRET_FILE", "secret")
+	d.Setenv("COORD_OUTER_SESSIONS", "")
+	return s
+}
+
+// lateConn calls meanwhile before it sends an invoice.
+type lateConn struct {
+	net.Conn
+	meanwhile func()
+}
+
+func (c lateConn) Write(p []byte) (int, error) {
+	if bytes.Contains(p, []byte("/invoices/")) {
+		c.meanwhile()
+	}
+	return c.Conn.Write(p)
+}
+
+// invoice runs a transaction with a key, and calls meanwhile while that is on its way.
+func (d *drill) invoice(meanwhile func(), flags ...string) result {
+	ctx := command.WithClientOptions(d.Context(), coord.WithDialer(func(_ context.Context, _, addr string) (net.Conn, error) {
+		conn, err := d.dial(nil, addr)
+		return lateConn{conn, meanwhile}, err
+	}))
+	const txn = `{"ops":[{"op":"create","path":"/invoices/","sequence":true,"parents":true}]}`
+	return execute(ctx, txn, append([]string{"txn", "--idempotency-key", "march"}, flags...)...)
+}
+
+func withClient(t *testing.T, name string, f func(*drill, *coord.Client)) {
+	t.Run(name, func(t *testing.T) {
+		t.Setenv("TMPDIR", t.TempDir())
+		runDrill(t, 1, nil, func(d *drill) {
+			c, err := coord.New(d.dialer(), coord.WithEndpoints("n1:7070"))
+			d.check(err)
+			defer c.Close()
+			f(d, c)
+		})
+	})
+}
+
+// TestTxnKeyKeepsGuard: whatever a run holds, its transaction fails once the session has ended, and
+// takes effect once in the later runs.
+func TestTxnKeyKeepsGuard(t *testing.T) {
+	errOf := func(_ any, err error) error { return err }
+	for name, hold := range map[string]func(*drill, *coord.Session){
+		"lock":    func(d *drill, s *coord.Session) { d.check(errOf(lock.New(s, "term:a, b=%").Lock(d.Context()))) },
+		"elect":   func(d *drill, s *coord.Session) { d.check(errOf(election.New(s, "x").Campaign(d.Context()))) },
+		"once":    func(d *drill, s *coord.Session) { d.check(errOf(once.New(s, "a, b", time.Second).Begin(d.Context()))) },
+		"group":   func(d *drill, s *coord.Session) { d.check(errOf(membership.Join(d.Context(), s, "x", "me"))) },
+		"barrier": func(d *drill, s *coord.Session) { d.check(barrier.NewDouble(s, s.ID(), 1).Enter(d.Context())) },
+		"item": func(d *drill, s *coord.Session) {
+			d.must("coord queues push x job")
+			d.check(errOf(queue.New(s, "x").Receive(d.Context())))
+		},
+		"acquire under a command": func(d *drill, _ *coord.Session) { d.eval("coord locks acquire /a/b --scheme kazoo -o raw") },
+		"second slot": func(d *drill, _ *coord.Session) {
+			d.Setenv("COORD_SESSION", "")
+			d.must("coord locks acquire x --limit 9 --ttl 1h")
+			d.eval("coord locks acquire x --limit 9 -o raw")
+		},
+		"last lock released": func(d *drill, _ *coord.Session) {
+			d.Setenv("COORD_SESSION", "")
+			d.eval("coord locks acquire x -o raw")
+			d.eval("coord locks acquire y -o raw")
+			d.must("coord locks release y")
+		},
+	} {
+		withClient(t, name, func(d *drill, c *coord.Client) {
+			d.eval("coord locks acquire outer --ttl 1h -o raw")
+			outer := os.ExpandEnv("--fence=outer=$COORD_FENCING_TOKEN")
+			end := func() { d.shell("coord sessions kill") }
+
+			for _, flags := range [][]string{nil, {outer}} {
+				hold(d, d.wrap(c))
+				d.shows(d.invoice(end, flags...), "stale_token")
+				d.expectDeleted("/invoices")
+			}
+
+			for run := range 2 {
+				hold(d, d.wrap(c))
+				if run == 0 {
+					d.shows(d.invoice(func() {}, "--fence=outer=1"), "stale_token")
+				}
+				d.shows(d.invoice(func() {}), "/invoices/0000000000")
+				if got := d.must("coord sessions show"); strings.Contains(got, "/history") {
+					d.Errorf("the session after the transaction:\n%s\nwant no node in /history", got)
+				}
+				end()
+			}
+		})
+	}
+
+	withClient(t, "leader that stops for a transfer", func(d *drill, c *coord.Client) {
+		next := d.wrap(c)
+		d.check(errOf(election.New(d.wrap(c), "x").Campaign(d.Context())))
+		go election.New(next, "x", election.Candidate("next")).Campaign(d.Context())
+		d.until("the transfer begins", func() bool { return d.shell("coord elections transfer x --to next").code == 0 })
+
+		d.shows(d.invoice(func() {}), "/invoices/0000000000")
+	})
+	withClient(t, "nothing held", func(d *drill, c *coord.Client) {
+		s := d.wrap(c)
+		d.shows(d.invoice(func() {}), "holds nothing\n--session")
+		d.shows(d.invoice(func() {}, "--session", s.ID()), "/invoices/0000000000")
 	})
 }

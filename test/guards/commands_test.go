@@ -3,6 +3,7 @@ package guards
 import (
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -118,10 +119,12 @@ func complete(t *testing.T, name, prefix string) (words []string) {
 func (x write) underLock() write {
 	send := x.send
 	x.name += " under a lock"
+	x.locked = true
 	x.send = func(c *writer, g guard) error {
 		file := filepath.Join(c.TempDir(), "secret")
 		c.check(os.WriteFile(file, []byte(secret), 0o600))
-		c.Setenv("COORD_SESSION", c.openSession())
+		slices.Reverse(c.runs)
+		c.Setenv("COORD_SESSION", c.runs[0])
 		c.Setenv("COORD_SESSION_SECRET_FILE", file)
 		c.Setenv("COORD_OUTER_SESSIONS", "")
 		return send(c, g)
@@ -137,6 +140,35 @@ func TestSeveralFences(t *testing.T) {
 			err := w.first.command("", "set", "/x", "new", "--fence", tokens[0], "--fence", tokens[1])
 			if want := tokens[0] == tokens[1]; (err == nil) != want {
 				w.Errorf("with the tokens %q, the error is %v; want success: %t", tokens, err, want)
+			}
+		}
+	})
+}
+
+// TestKeyWithOtherFences: a repetition gets the first response, however many tokens each has.
+func TestKeyWithOtherFences(t *testing.T) {
+	inWorld(t, write{}, func(w *world) {
+		valid := w.begin(fence).value
+		for i, line := range []string{
+			"PUT /nodes/x new",
+			`POST /txn {"ops":[{"op":"get","path":"/x"},{"op":"set","path":"/x"}]}`,
+			`POST /txn {"checks":[{"path":"/missing"}],"else":[{"op":"set","path":"/x"}]}`,
+		} {
+			for first := range 3 {
+				send := func(tokens int) string {
+					response, err := w.first.http(line, http.Header{
+						"Idempotency-Key": {fmt.Sprint(i, "-", first)}, "Coord-Fencing-Token": slices.Repeat([]string{valid}, tokens),
+					})
+					w.check(err)
+					return response.Body.String()
+				}
+
+				want := send(first)
+				for next := range 3 {
+					if got := send(next); got != want {
+						w.Errorf("%s with %d tokens, and then %d: got %s, want %s", line, first, next, got, want)
+					}
+				}
 			}
 		}
 	})

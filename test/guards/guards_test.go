@@ -36,7 +36,8 @@ type write struct {
 	name  string
 	kinds []kind
 	scene
-	send func(*writer, guard) error
+	send   func(*writer, guard) error
+	locked bool // see underLock
 
 	// except has the cells that don't apply, such as "key empty". Each needs a reason.
 	except []string

@@ -38,6 +38,7 @@ type world struct {
 
 	vars    map[string]string // the fields of the scene's responses, for $name in requests
 	clients []*coord.Client   // of this cell
+	runs    []string          // sessions that hold a lock; see underLock
 	cells   int               // so far
 
 	proposals atomic.Int32 // of the first writer
@@ -220,6 +221,15 @@ func (w *world) build() {
 
 	for _, line := range w.setup {
 		maps.Copy(w.vars, w.must(line))
+	}
+
+	// One for each writer. A later acquisition would look like an effect of the write.
+	w.runs = nil
+	for w.locked && len(w.runs) < 2 {
+		id := w.openSession()
+		_, err := w.second.http("POST /locks/run?shared", http.Header{"Coord-Session": {id}, "Coord-Session-Secret": {secret}})
+		w.check(err)
+		w.runs = append(w.runs, id)
 	}
 }
 

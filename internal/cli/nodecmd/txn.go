@@ -29,11 +29,13 @@ format of /v1/txn, from a file or standard input. If all "checks" hold, the "ops
 access control lists and quotas.
 
 An idempotency key belongs to the session of the transaction. But coord lock and similar commands open a new session for
-each run. Under them, a transaction with --idempotency-key only checks that their session is alive, and then runs outside
-of it, so that the next run finds the key. Add --fence to check the lock in the same step as the write.
+each run. Under them, a transaction with --idempotency-key runs outside of the session, so that the next run finds the
+key. It is fenced by the locks and leadership that the session holds, besides those of --fence, and refused if the session
+holds nothing. Under coord once, a queue, a group or a barrier, it is fenced by a temporary node of the session below
+/history, which takes two more writes.
 
-Exit code 4: a check or condition doesn't hold, and there is no "else". 3: a node doesn't exist. In both cases nothing
-has changed, and the error names the operation.`,
+Exit code 4: a check or condition doesn't hold, and there is no "else", or a fence refuses the transaction. 3: a node
+doesn't exist, or the session has ended. In both cases nothing has changed, and the error names the cause.`,
 		Example: `  coord txn -f change.json
   echo '{"checks":[{"path":"/app/db-url","version":1}],
          "ops":[{"op":"set","path":"/app/db-url","data":"new"}]}' | coord txn`,
@@ -45,7 +47,11 @@ has changed, and the error names the operation.`,
 			}
 
 			req := w.WriteOptions(a.Cmd)
-			if err := chooseSession(ctx, a, &req, session, body); err != nil {
+			standIn, err := chooseSession(ctx, a, &req, session, body)
+			if standIn != "" {
+				defer deleteStandIn(ctx, a, standIn)
+			}
+			if err != nil {
 				return command.Failed(err, "do the transaction")
 			}
 
