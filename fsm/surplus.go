@@ -28,7 +28,14 @@ const (
 
 // leftoverShare returns the bytes that leftovers may take beside other data. They give way to it,
 // except for a small part: after the cluster was full, people want to know who held their locks.
+//
+// Other data far above the limit shows that the limit has fallen, perhaps by mistake, and then no
+// deletion makes room for a write. Some bound must remain, because other is an estimate whose error
+// grows with the leftovers.
 func leftoverShare(maxData, other int64) int64 {
+	if other-maxData > maxData/4 {
+		return other
+	}
 	return max(min(maxData/8, (maxData-other)/2), maxData/64)
 }
 

@@ -114,3 +114,25 @@ func TestDeepPathsGoInFewRounds(t *testing.T) {
 		}
 	}
 }
+
+// Past holders give way to a lower limit only where that can make room for a write.
+func TestLoweredLimit(t *testing.T) {
+	for _, test := range []struct {
+		data, locks int
+		stay        bool
+	}{{200_000, 50, true}, {90_000, 50, false}, {0, 3000, false}} {
+		c := newOldClient(t, 8)
+		c.do(&op.Create{Path: "/data", Data: make([]byte, test.data)})
+		for n := range test.locks {
+			c.hold(fmt.Sprint("/locks/", n), time.Second)
+		}
+		c.reap()
+		before := c.m.Size()
+
+		c.maxData = 110_000
+		c.reap()
+		if size := c.m.Size(); (test.stay && size != before) || (!test.stay && size >= c.maxData) {
+			t.Errorf("%+v: with the limit %d, the state goes from %d to %d bytes", test, c.maxData, before, size)
+		}
+	}
+}
