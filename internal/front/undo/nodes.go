@@ -23,10 +23,12 @@ type frame struct {
 	explained bool           // a note says why a node below newer stays
 }
 
-// plain restores a node as it was.
+// plain restores a node as it was, unless a lock needs it. That can be inside another recipe.
 func (w *walk) plain(e *past.Entry) error {
 	now, err := w.Tree.Current(e.Path)
 	switch {
+	case w.servesLock(e, now):
+		return w.leaveLockNode(e)
 	case err != nil && e.Old == nil:
 		w.stay("%s stays: no permission to read it", e.Path)
 	case err != nil:

@@ -1,7 +1,6 @@
 package undo
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -115,8 +114,8 @@ func (w *walk) recognise(e *past.Entry) error {
 	return nil
 }
 
-// versions is a treefile.Lookup. A lock's history counts only while it exists: without it, the lock
-// has no clients, and each plain node in /locks would take a scan of the journal.
+// versions is a treefile.Lookup. A lock's history counts only while it exists, or each plain node
+// in /locks would take a scan of the journal. servesLock protects a lock without a history.
 func (w *walk) versions(path string) (all []op.Node, err error) {
 	if now, err := w.Tree.Current(path); err != nil {
 		all = append(all, op.Node{Path: path})
@@ -230,28 +229,31 @@ func (w *walk) visitLock(e *past.Entry) error {
 	}
 
 	lockWithData := e.Path == w.in.node && op.Parent(e.Path) == recipe.LocksDir && len(e.Old.Data) > 0
-	if w.servesLock(e) || (w.exists(historyDir+e.Path) && !lockWithData) {
+	if w.exists(historyDir+e.Path) && !lockWithData {
 		return w.leaveToSessions(e)
 	}
 	return w.plain(e)
 }
 
-// servesLock reports whether an entry belongs to a lock or election with a path of its own. Such a directory may also have plain nodes,
+// servesLock reports whether an entry belongs to a lock or election at any path. Its directory may also have plain nodes,
 // so only two kinds count: the directory of a running term, and a node that keeps the lock closed, or would if it came back.
-func (w *walk) servesLock(e *past.Entry) bool {
+func (w *walk) servesLock(e *past.Entry, now *treefile.Node) bool {
 	if lingered(e) {
 		return true
 	}
 	if locknode.Blocks(op.Base(e.Path)) {
-		now, _ := w.Tree.Current(e.Path) // plain handles the error
-		if n := cmp.Or(e.Old, now); n != nil && n.Stat.Kind == op.TTL {
-			return w.exists(historyDir + op.Parent(e.Path))
+		is, _ := treefile.IsRecipe(e.Path, func(path string) (timed []op.Node, _ error) { // never fails
+			for _, n := range []*treefile.Node{e.Old, now} {
+				if n != nil && n.Path == path && n.Stat.Kind == op.TTL {
+					timed = append(timed, n.Node)
+				}
+			}
+			return timed, nil
+		})
+		if is {
+			return true
 		}
 	}
-	if w.view.Line(e.Path).Held == 0 {
-		return false
-	}
-	now, _ := w.Tree.Current(e.Path) // plain handles the error
 	return now != nil && w.view.Read(&op.Term{Dir: e.Path, Token: now.Stat.Mzxid}, []op.Identity{op.Super}).Err == nil
 }
 
@@ -270,8 +272,8 @@ func (w *walk) leaveLockNode(e *past.Entry) error {
 	if w.view.Line(dir).Held == 0 {
 		what, dir = "lock", op.Parent(dir)
 	}
+	defer func(outer instance) { w.in = outer }(w.in)
 	w.in = instance{kind: kind{what: what}, node: dir}
-	defer func() { w.in = instance{} }()
 	return w.leaveToSessions(e)
 }
 

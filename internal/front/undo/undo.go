@@ -78,6 +78,9 @@ func (u *Undo) Apply(ctx context.Context, progress func(done, all int)) (*Report
 	}
 	done := 0
 	return u.run(ctx, func(_ *walk, s *step) error {
+		if s.refusal != nil { // a client has used the recipe since the plan
+			return changedSince(s.refusal.Err.Path)
+		}
 		err := u.write(ctx, s)
 		if err == nil {
 			done += len(s.changes)

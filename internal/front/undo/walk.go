@@ -156,9 +156,6 @@ func (w *walk) visit(e *past.Entry) error {
 			return err
 		}
 	}
-	if w.in.node == "" && w.servesLock(e) {
-		return w.leaveLockNode(e)
-	}
 	if w.in.node == "" {
 		return w.plain(e)
 	}

@@ -1,6 +1,7 @@
 package treefile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -14,6 +15,9 @@ type recipeKind struct{ what, instead string }
 
 const withoutLocks = "a smaller subtree, or a file without the nodes of locks and elections; " +
 	"your own data in them needs coord import --force"
+
+const withoutGrants = "a smaller subtree, or a file without that node and no pruning; " +
+	"coord import --force can let a second holder begin"
 
 // recipes has the directories of the recipes whose persistent nodes must agree with each other, or must never go back.
 var recipes = map[string]recipeKind{
@@ -62,7 +66,8 @@ func (e *RecipeError) Error() string { return fmt.Sprintf("%.200s belongs to %s"
 // it can be copied. Any other error is that of read.
 func (p *Plan) CheckRecipes(read func(op.Op) (*op.Result, error)) error {
 	current := func(path string) ([]op.Node, error) {
-		if n := p.have[path]; n != nil && !n.Unreadable() {
+		claims := strings.HasSuffix(path, queuenode.Claims) // unreadable ones may have received items
+		if n := p.have[path]; n != nil && (claims || !n.Unreadable()) {
 			return []op.Node{n.Node}, nil
 		}
 		if op.Within(path, p.root) {
@@ -72,6 +77,8 @@ func (p *Plan) CheckRecipes(read func(op.Op) (*op.Result, error)) error {
 		switch res, err := read(&op.Get{Path: path}); {
 		case err == nil:
 			return []op.Node{{Path: path, Data: res.Data, Stat: *res.Stat}}, nil
+		case claims && errors.Is(err, &op.Error{Code: op.Denied}):
+			return []op.Node{{Path: path}}, nil
 		case errors.Is(err, &op.Error{Code: op.NoNode}), errors.Is(err, &op.Error{Code: op.Denied}):
 			return nil, nil
 		default:
@@ -103,6 +110,29 @@ func (p *Plan) CheckRecipes(read func(op.Op) (*op.Result, error)) error {
 			return bypass
 		}
 		plain[r.node] = true
+	}
+	return p.checkGrants(read)
+}
+
+// checkGrants is CheckRecipes for the timers and terms of locks and elections at any path.
+func (p *Plan) checkGrants(read func(op.Op) (*op.Result, error)) error {
+	mayElect := map[string]bool{} // saves a read for each other directory
+	for path, n := range p.have {
+		if n.foreign() || n.Unreadable() {
+			mayElect[op.Parent(path)] = true
+		}
+	}
+
+	for _, c := range p.Changes {
+		switch {
+		case c.Old == nil || c.onlySettings():
+		case isTimer(c.Old.Node):
+			return &RecipeError{c.Path, fmt.Sprintf("the lock or election %.200s", op.Parent(c.Path)), withoutGrants}
+		case mayElect[c.Path]: // a term that begins later changes the mzxid, so the write fails
+			if _, err := read(&op.Term{Dir: c.Path, Token: c.Old.Stat.Mzxid}); !errors.Is(err, &op.Error{Code: op.StaleToken}) {
+				return cmp.Or[error](err, &RecipeError{c.Path, "an election with a leader", withoutGrants})
+			}
+		}
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package treefile
 import (
 	"bytes"
 	"encoding/json"
+	"regexp"
 	"slices"
 	"strconv"
 
@@ -17,7 +18,8 @@ type Lookup func(path string) ([]op.Node, error)
 
 // IsRecipe reports whether a node such as /queues/jobs is that of a recipe whose nodes an import or
 // undo can't treat as plain data. The path doesn't tell, because other programs keep their own nodes
-// in the same directories, like Kafka below /config. The error is that of lookup.
+// in the same directories, like Kafka below /config. The timer of a lock or election counts in any
+// directory. The error is that of lookup.
 func IsRecipe(node string, lookup Lookup) (_ bool, err error) {
 	has := func(path string, matches func(op.Node) bool) bool {
 		var versions []op.Node
@@ -45,7 +47,21 @@ func IsRecipe(node string, lookup Lookup) (_ bool, err error) {
 		is = has(node+"/last", withFields("token", "owner", "began")) || has(node+"/period", ofKind(op.TTL)) ||
 			has(node+"/run", ofKind(op.Ephemeral))
 	}
+	is = is || (locknode.Blocks(op.Base(node)) && has(node, isTimer))
 	return is, err
+}
+
+// otherWord matches a name such as block-0000000007, which ends like that of a lock node.
+var otherWord = regexp.MustCompile(`[a-z]lock-\d+$`)
+
+// isTimer matches a minimum hold, the timer of a transfer, and a holder's node during a delay,
+// which the end of its session has written. The lock's history can't tell, because it may be gone.
+func isTimer(n op.Node) bool {
+	name := op.Base(n.Path)
+	if name == locknode.MinHold {
+		return n.Stat.Kind == op.TTL && (withFields("token")(n) || withFields("next")(n))
+	}
+	return n.Stat.Kind == op.TTL && n.Stat.Mzxid != n.Stat.Czxid && locknode.Blocks(name) && !otherWord.MatchString(name)
 }
 
 func anyNode(op.Node) bool   { return true }

@@ -394,13 +394,7 @@ func TestRecipes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = p.CheckRecipes(func(o op.Op) (*op.Result, error) {
-			res := c.m.View().Read(o, c.auth)
-			if res.Err != nil {
-				return nil, res.Err
-			}
-			return &res, nil
-		})
+		err = p.CheckRecipes(c.read)
 		if e, _ := errors.AsType[*RecipeError](err); (err == nil) != (want == "") || (e != nil && e.Recipe != want) {
 			t.Errorf("%s: %v", text, err)
 		} else if e != nil && strings.Contains(e.Instead, "--for-restore") != strings.Contains(text, "due-") {
@@ -518,4 +512,30 @@ func TestZooKeeperAtOldVersion(t *testing.T) {
 	if err := c.apply(p); err != nil || len(p.Warnings) != 1 {
 		t.Errorf("after Fit, the import returns %v with the warnings %q, want one warning", err, p.Warnings)
 	}
+}
+
+// A caller who can't read the claims of a queue must not prune its received items as plain data.
+func TestQueueWithUnreadableClaims(t *testing.T) {
+	c := newCluster(t)
+	c.load("/queues/q", "{items/50-1: a, claims: {acl: 'user:worker:cdrw'}}", false)
+	c.auth = nil
+
+	for _, root := range []string{"/queues/q", "/queues/q/items"} {
+		p, err := c.plan(root, ".: null", true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = p.CheckRecipes(c.read)
+		if _, refused := errors.AsType[*RecipeError](err); !refused {
+			t.Errorf("pruning %s returns %v; want a refusal", root, err)
+		}
+	}
+}
+
+func (c *cluster) read(o op.Op) (*op.Result, error) {
+	res := c.m.View().Read(o, c.auth)
+	if res.Err != nil {
+		return nil, res.Err
+	}
+	return &res, nil
 }

@@ -83,6 +83,8 @@ func Import(ctx context.Context, x handler.Request, in *Upload) (*Difference, er
 	})
 	if bypass, ok := errors.AsType[*treefile.RecipeError](err); ok {
 		return nil, op.Errorf(op.BadRequest, "%v, which an upload would bypass; nothing was changed. Use %s", bypass, bypass.Instead)
+	} else if err != nil {
+		return nil, err
 	}
 	out, steps := newDifference(plan), plan.Steps()
 	out.Steps = len(steps)
