@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/coord-kv/coord/internal/protocol/locknode"
@@ -151,6 +152,15 @@ func (m *machine) makePersistent(path string, old *node) *node {
 func (m *machine) keepExisting(x *op.Create, path string) {
 	if n, _ := m.nodes.Get(path); x.Kind == op.Persistent {
 		m.makePersistent(path, n)
+	}
+}
+
+// keepIfFenced repeats keepExisting after a transaction that is only a create behind fencing
+// tokens. Other transactions don't count, because recipes send them for their own nodes.
+func (m *machine) keepIfFenced(ops []op.Op) {
+	at := slices.IndexFunc(ops, func(o op.Op) bool { return o.Verb() != op.VerbHolder && o.Verb() != op.VerbTerm })
+	if x, ok := ops[len(ops)-1].(*op.Create); ok && at > 0 && at == len(ops)-1 && !x.Sequence {
+		m.keepExisting(x, x.Path)
 	}
 }
 

@@ -252,3 +252,38 @@ func TestLeftoversAtVersion7(t *testing.T) {
 	c.expect("", record)
 	c.expect("persistent", "/orders/7", "/history/orders/7")
 }
+
+func TestFencedCreateKeepsDirectory(t *testing.T) {
+	const lock, token = "/orders/7/lock", 2
+	create, holder := &op.Create{Path: "/orders/7"}, &op.Holder{Dir: lock, Token: token}
+	for name, test := range map[string]struct {
+		txn   op.Txn
+		keeps bool
+	}{
+		"Go":          {op.Txn{If: []op.Op{holder}, Then: []op.Op{create}}, true},
+		"HTTP":        {op.Txn{Then: []op.Op{holder, holder, create}}, true},
+		"term":        {op.Txn{Then: []op.Op{&op.Term{Dir: lock, Token: token + 1}, create}}, true},
+		"stale token": {txn: op.Txn{Then: []op.Op{&op.Holder{Dir: lock, Token: 1}, create}}},
+		"no fence":    {txn: op.Txn{Then: []op.Op{create}}},
+		"condition":   {txn: op.Txn{If: []op.Op{&op.Check{Path: lock, If: op.Always}}, Then: []op.Op{create}}},
+		"two writes":  {txn: op.Txn{Then: []op.Op{holder, &op.Create{Path: "/a"}, &op.Create{Path: "/a"}}}},
+		"else":        {txn: op.Txn{If: []op.Op{&op.Holder{Dir: lock, Token: 1}}, Else: []op.Op{create}}},
+	} {
+		for _, version := range []uint32{8, 9} {
+			t.Run(fmt.Sprint(name, " ", version), func(t *testing.T) {
+				c := newOldClient(t, version)
+				_, unlock := c.lock(lock)
+				c.do(&op.Lead{Dir: lock, Node: "a__WRIT__0000000000"})
+				c.try(&test.txn)
+				unlock()
+
+				c.wait(week + time.Second)
+				if test.keeps && version >= 9 {
+					c.expect("persistent", "/orders", "/orders/7")
+				} else {
+					c.expect("", "/orders")
+				}
+			})
+		}
+	}
+}

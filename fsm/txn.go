@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -35,6 +36,9 @@ func (m *machine) txn(c *caller, x *op.Txn, allowed allowance) op.Result {
 		return m.fits(&res, allowed.answer)
 	})
 	if err != nil {
+		if err.Code == op.NodeExists && !otherwise && m.stateVersion >= stateversion.FencedCreateKeeps {
+			m.keepIfFenced(slices.Concat(x.If, list))
+		}
 		return op.Result{Err: err, Else: otherwise}
 	}
 	return res

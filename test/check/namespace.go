@@ -216,6 +216,9 @@ func (n *Namespace) txn(r *op.Request, x *op.Txn) op.Result {
 			n.restoreNodes()
 			n.terms = terms
 			n.events = nil
+			if one.Err.Code == op.NodeExists && !otherwise && i == len(list)-1 {
+				n.keepFenced(slices.Concat(x.If, list[:i]), o)
+			}
 			one.Err.Index = int32(len(x.If) + i)
 			return op.Result{Err: one.Err, Else: otherwise}
 		}

@@ -71,6 +71,18 @@ func (n *Namespace) makePersistent(path string) {
 	}
 }
 
+// keepFenced follows a transaction whose last operation has found its node.
+func (n *Namespace) keepFenced(before []op.Op, last op.Op) {
+	fenced := n.stateVersion >= 9 && len(before) > 0
+	for _, o := range before {
+		fenced = fenced && (o.Verb() == op.VerbHolder || o.Verb() == op.VerbTerm)
+	}
+
+	if x, ok := last.(*op.Create); ok && fenced && x.Kind == op.Persistent && !x.Sequence {
+		n.makePersistent(x.Path)
+	}
+}
+
 func (n *Namespace) isLeftover(path string) bool {
 	at := n.nodes[path]
 	isRecord := at.kind == op.TTL && at.ttl == week && recordPath.MatchString(path)
