@@ -216,8 +216,7 @@ func TestLossOvertakesBulk(t *testing.T) {
 	})
 }
 
-// A leader needs several round trips to notice a transfer, and each waits for a page of 2 MB.
-// Its session must not be confirmed meanwhile, because the successor waits only for one timeout.
+// A leader notices a transfer in time, although each message waits for a page of 2 MB.
 func TestTermsDontOverlapInBulk(t *testing.T) {
 	slowBubble(t, 2, 1e6, func(t *testing.T, cluster *coordtest.Cluster) {
 		s := ok(linkTo(t, cluster, 0, fourMbit).Session(t.Context()))(t)
@@ -318,7 +317,7 @@ func TestParallelTransactionsFit(t *testing.T) {
 	})
 }
 
-// With large values, the reads by which a holder notices a break take longer than its timeout.
+// A holder notices a break in time, although three round trips take longer than its timeout.
 func TestBreakEndsWorkWithinTimeout(t *testing.T) {
 	const ttl = 5 * time.Second
 	for after := 100 * time.Millisecond; after < 3*time.Second; after += 400 * time.Millisecond {

@@ -74,9 +74,10 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// Shutdown closes all sessions of the Client, which frees their locks and deletes their ephemeral nodes at once, and then the
-// Client. Stop the work that needs a lock first. ctx may have ended already: like Session.Close, Shutdown then waits for half a
-// second. After an error, the Client is closed too, and sessions expire after their timeout.
+// Shutdown closes all sessions of the Client, which frees their locks and deletes their ephemeral
+// nodes, and then the Client. [Session.Close] says how long work under a lock has to stop. ctx may
+// have ended already: Shutdown then waits half a second for the cluster. After an error, the Client
+// is closed too, and sessions expire after their timeout.
 func (c *Client) Shutdown(ctx context.Context) error {
 	defer c.Close()
 	c.mu.Lock()

@@ -42,9 +42,18 @@ func (c conn) Do(ctx context.Context, o op.Op) (*op.Result, error) {
 }
 
 func (c conn) DoOnce(ctx context.Context, o op.Op, key string) (*op.Result, error) {
-	a := c.t.e.do(ctx, &call{o: o, key: key})
-	return a.result, a.err
+	for tries := 1; ; tries++ {
+		a := c.t.e.do(ctx, &call{o: o, key: key})
+		if key != "" || codeOf(a.err) != op.WindowFull || tries == windowTries {
+			return a.result, a.err
+		}
+	}
 }
+
+// windowTries is how often a recipe sends a write for whose response the session's other writes
+// have left no room. Such a write has no effect, so a release would leave its grant behind. Each
+// try comes after the writes that were queued before it, so it needs no pause.
+const windowTries = 8
 
 func (c conn) Read(ctx context.Context, o op.Op, ro op.ReadOptions) (*op.Result, error) {
 	ro.MinZxid = max(ro.MinZxid, c.t.Zxid())

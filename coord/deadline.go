@@ -26,6 +26,8 @@ const (
 	maxPings = 16
 	// pingsPerTTL is the number of keep-alives per timeout. Several may be lost.
 	pingsPerTTL = 5
+	// stopTime is the longest that the work under a grant gets to stop before its session ends.
+	stopTime = 3 * time.Second
 )
 
 // begun records that the session was opened or resumed by a Hello sent at the time at.
@@ -71,6 +73,10 @@ func (l *sessionDeadline) slept(d time.Duration) {
 		l.pings[i].at = l.pings[i].at.Add(-d)
 	}
 }
+
+// stopBy returns when the work under a grant must be told to stop. An earlier time would cost
+// holders their grants in shorter outages.
+func (l *sessionDeadline) stopBy() time.Time { return l.until.Add(-min(l.ttl/6, stopTime)) }
 
 // interval returns the time between two keep-alives.
 func (l *sessionDeadline) interval() time.Duration { return l.ttl / pingsPerTTL }

@@ -39,8 +39,7 @@
 //
 // Calls wait in the client while they would exceed a limit of the connection, or delay a Session's
 // keep-alives. So a Session outlives long transfers, if each single value, page or transaction
-// takes less than a third of its timeout. After the deletion of one of its nodes, a Session is
-// confirmed again only behind the events that are waiting, and three more large responses.
+// takes less than an eighth of its timeout.
 //
 // # Connections
 //

@@ -71,6 +71,8 @@ type engine struct {
 	expiry  *time.Timer
 	polled  bool // the log says that a watch was refused
 
+	leftOpen atomic.Bool // Close ends the engine first, and the session after its work has stopped
+
 	enduring chan struct{} // wakes Endure at and after the session's deadline; nil unless that runs
 	onGap    func(error)   // of the session's Keeper; may be nil. Only the goroutine of Keeper.Run uses it
 }
@@ -249,7 +251,7 @@ func (e *engine) maxPause() time.Duration {
 	case e.overdue() != nil: // it endures, and must arrive before the next leader's timeout
 		return min(e.lease.ttl/8, backoffCap)
 	}
-	return max(time.Until(e.lease.until)/8, backoffBase)
+	return max(time.Until(e.deadline())/8, backoffBase)
 }
 
 // dial connects to one address. The connection calls alive whenever it has received bytes.
@@ -498,7 +500,7 @@ func (e *engine) stateLocked() State {
 // watchExpiry starts the timer that ends the engine when the session's deadline has passed. The caller holds e.mu.
 func (e *engine) watchExpiry() {
 	if e.expiry == nil {
-		e.expiry = time.AfterFunc(time.Until(e.lease.until), e.expire)
+		e.expiry = time.AfterFunc(time.Until(e.lease.stopBy()), e.expire)
 	}
 }
 
@@ -521,7 +523,7 @@ func (e *engine) wakeUp() time.Duration {
 	e.nonced = e.nonced.Add(-d)
 	e.lease.slept(d)
 	if e.expiry != nil && e.ended == nil {
-		e.expiry.Reset(time.Until(e.lease.until))
+		e.expiry.Reset(time.Until(e.lease.stopBy()))
 	}
 	return d
 }
@@ -536,7 +538,8 @@ func (e *engine) expire() {
 	endures := e.endures()
 	switch why := e.overdue(); {
 	case why == nil: // confirmations move the deadline without touching the timer
-		e.expiry.Reset(time.Until(e.lease.until))
+		// After stopBy, the session may still get a grant.
+		e.expiry.Reset(max(time.Until(e.lease.stopBy()), min(time.Until(e.lease.until), overdueCheck)))
 	case endures:
 		e.expiry.Reset(overdueCheck)
 	default:
@@ -544,9 +547,17 @@ func (e *engine) expire() {
 	}
 }
 
+// deadline returns when the client gives the session up. The caller holds e.mu.
+func (e *engine) deadline() time.Time {
+	if background.WorkOf(e.life).HasGrants() {
+		return e.lease.stopBy()
+	}
+	return e.lease.until
+}
+
 // overdue returns an error if the session's deadline has passed. The caller holds e.mu.
 func (e *engine) overdue() error {
-	if time.Until(e.lease.until) > 0 {
+	if time.Until(e.deadline()) > 0 {
 		return nil
 	}
 	why := "nothing has confirmed the session in time"

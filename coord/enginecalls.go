@@ -21,8 +21,9 @@ func (e *engine) join(ctx context.Context) error {
 		return context.Cause(e.life)
 	case <-ctx.Done():
 		e.mu.Lock()
-		defer e.mu.Unlock()
-		return interrupt("", false, context.Cause(ctx), e.lastErr)
+		trouble := e.lastErr
+		e.mu.Unlock()
+		return interrupt("", false, context.Cause(ctx), trouble)
 	}
 }
 
@@ -55,23 +56,26 @@ func (e *engine) await(ctx context.Context, c *call) answer {
 	case <-ctx.Done():
 	}
 	e.mu.Lock()
-	defer e.mu.Unlock()
 	select {
 	case a := <-c.done:
+		e.mu.Unlock()
 		return a
 	default:
-		unknown := e.p.abandon(c)
+		unknown, trouble := e.p.abandon(c), e.lastErr
+		e.mu.Unlock()
 		e.signal()
-		return answer{err: interrupt("", unknown, context.Cause(ctx), e.lastErr)}
+		return answer{err: interrupt("", unknown, context.Cause(ctx), trouble)}
 	}
 }
 
 func (e *engine) submit(ctx context.Context, c *call) error {
+	if ctx.Err() != nil {
+		return interrupt("", false, context.Cause(ctx), nil)
+	}
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	switch {
-	case ctx.Err() != nil:
-		return interrupt("", false, context.Cause(ctx), nil)
 	case e.ended != nil:
 		return interrupt("", false, e.ended, nil)
 	case e.p.bye != nil:
@@ -85,15 +89,17 @@ func (e *engine) submit(ctx context.Context, c *call) error {
 	return nil
 }
 
-// closeSession ends the session at the service after all its requests have been answered.
-func (e *engine) closeSession(ctx context.Context) error {
+// closeSession ends the session at the service after all its requests have been answered. With
+// mute, it only waits for the answers.
+func (e *engine) closeSession(ctx context.Context, mute bool) error {
 	e.mu.Lock()
 	if e.ended != nil {
 		e.mu.Unlock()
 		return nil
 	}
 	if e.p.bye == nil {
-		e.p.bye = &call{done: make(chan answer, 1)}
+		e.p.bye, e.p.mute = &call{done: make(chan answer, 1)}, mute
+		e.leftOpen.Store(mute)
 		e.signal()
 	}
 	bye := e.p.bye

@@ -174,7 +174,7 @@ func TestSlowMemberIsKept(t *testing.T) {
 			bubble(t, 3, func(t *testing.T, cluster *coordtest.Cluster) {
 				ok(cluster.Client(t).Create(t.Context(), "/large", make([]byte, c.download)))(t)
 				l := linkTo(t, cluster, 0, narrow(c.delay))
-				s := ok(l.Session(t.Context()))(t)
+				s := ok(l.Session(t.Context(), coord.TTL(20*time.Second)))(t)
 				ok(lock.New(s, "x").Lock(t.Context()))(t)
 				l.open()
 				time.Sleep(12 * time.Second)

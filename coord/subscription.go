@@ -182,9 +182,10 @@ func (s *subscription) next(ctx context.Context) (item, error) {
 func (s *subscription) first(ctx context.Context) (item, error) {
 	it, err := s.next(ctx)
 	s.e.mu.Lock()
-	defer s.e.mu.Unlock()
+	trouble := s.e.behind
+	s.e.mu.Unlock()
 	if err != nil && err == ctx.Err() {
-		err = interrupt(s.want.Path, false, context.Cause(ctx), s.e.behind)
+		err = interrupt(s.want.Path, false, context.Cause(ctx), trouble)
 	}
 	return it, err
 }

@@ -192,5 +192,6 @@ func (d *Double) Do(ctx context.Context, f func(context.Context) error) (err err
 			err = errors.Join(err, fmt.Errorf("couldn't wait until the others have left: %w", left))
 		}
 	}()
+	defer background.CountFunction(d.s.Conn())()
 	return f(within)
 }

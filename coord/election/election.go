@@ -113,7 +113,9 @@ func (e *Election) Campaign(ctx context.Context) (*Term, error) {
 	}
 	dir, err := recipe.Dir(recipe.ElectionsDir, e.c.Name)
 	token := coord.Token{Dir: dir, Zxid: won.Token, Term: true}
-	return &Term{id: won.ID, token: token, won: won, hold: hold.Begin(e.s, won.Lost)}, err
+	t := &Term{id: won.ID, token: token, won: won, hold: hold.Begin(e.s, won.Lost)}
+	background.CountGrant(t.Context())
+	return t, err
 }
 
 // Run campaigns, and calls lead whenever the candidate is the leader. lead's context ends with ctx, and as soon as the
@@ -126,8 +128,8 @@ func (e *Election) Campaign(ctx context.Context) (*Term, error) {
 // Run resigns and returns in these cases:
 //
 //   - lead returns while it is still the leader: Run returns lead's error.
-//   - lead resigns with its own context and fails, as with a deferred Resign: Run returns lead's
-//     error. context.Canceled, ErrNotLeader and coord.ErrStaleToken are no failures here.
+//   - lead fails, and Resign was called, as in a deferred call: Run returns lead's error.
+//     context.Canceled, ErrNotLeader and coord.ErrStaleToken are no failures here.
 //   - ctx ends: Run returns its cause.
 //   - The session ends: Run returns coord.ErrSessionExpired or coord.ErrClosed.
 func (e *Election) Run(ctx context.Context, lead func(ctx context.Context, term *Term) error) error {
@@ -153,9 +155,9 @@ func (e *Election) run(ctx context.Context, lead func(context.Context, *Term) er
 		}
 
 		began := time.Now()
-		how, err := t.lead(ctx, lead)
+		how, err := t.lead(ctx, e.s, lead)
 		if how == steppedDown {
-			e.pauseAfter(ctx, began, err)
+			e.pauseAfter(ctx, began)
 		}
 
 		switch {
@@ -172,11 +174,11 @@ func (e *Election) run(ctx context.Context, lead func(context.Context, *Term) er
 // minTermInterval keeps a function that resigns at once from running in a busy loop.
 const minTermInterval = time.Second
 
-// pauseAfter follows a step-down from a term. result is that of its function.
-func (e *Election) pauseAfter(ctx context.Context, began time.Time, result error) {
-	if isFailure(result) {
-		recipe.Log(e.s.Conn()).Warn("the leader's function has failed after Resign; campaigning again",
-			"election", e.c.Name, "error", result)
+// pauseAfter follows a step-down from a term.
+func (e *Election) pauseAfter(ctx context.Context, began time.Time) {
+	if ctx.Err() == nil {
+		recipe.Log(e.s.Conn()).Warn("campaigning again after Resign; a function that should run only once must not call it",
+			"election", e.c.Name)
 	}
 
 	ctx, cancel := hold.Within(ctx, e.s.Context())
@@ -192,16 +194,14 @@ func isFailure(result error) bool {
 }
 
 // lead calls f, and ends the term, also if f panics.
-func (t *Term) lead(ctx context.Context, f func(context.Context, *Term) error) (how outcome, err error) {
-	within, cancel := t.hold.Within(context.WithValue(ctx, leading{t}, true))
+func (t *Term) lead(ctx context.Context, s *coord.Session, f func(context.Context, *Term) error) (how outcome, err error) {
+	within, cancel := t.hold.Within(ctx)
 	defer cancel()
 	defer func() { how, err = t.finish(ctx, err) }()
+	defer background.CountFunction(s.Conn())()
 
 	return returned, f(within, t)
 }
-
-// leading is a key in the context of the function that runs in this term.
-type leading struct{ *Term }
 
 // finish ends the term after its function has returned this result.
 func (t *Term) finish(ctx context.Context, result error) (outcome, error) {
@@ -238,7 +238,7 @@ func (t *Term) afterResign(ctx context.Context, r *resignation, result error) ou
 	switch {
 	case t.won.Transferred():
 		return interrupted
-	case r.byFunction && isFailure(result):
+	case isFailure(result):
 		return returned
 	}
 	return steppedDown
@@ -256,9 +256,8 @@ type Term struct {
 
 // resignation is the first call of a term's Resign.
 type resignation struct {
-	byFunction bool          // the call has the context of the function of Run or Keep
-	done       chan struct{} // closed when err is set
-	err        error
+	done chan struct{} // closed when err is set
+	err  error
 }
 
 // Candidate returns the id of the leader.
@@ -280,7 +279,7 @@ func (t *Term) Context() context.Context { return t.hold.Context() }
 // next leader begin while that function is still stopping.
 func (t *Term) Resign(ctx context.Context) error {
 	// The call is recorded before the context ends, so Run knows why its function has returned.
-	r := &resignation{byFunction: ctx.Value(leading{t}) != nil, done: make(chan struct{})}
+	r := &resignation{done: make(chan struct{})}
 	t.resignation.CompareAndSwap(nil, r)
 	defer close(r.done)
 

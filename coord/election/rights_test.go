@@ -40,3 +40,21 @@ func TestObserverLosesRight(t *testing.T) {
 		}
 	})
 }
+
+// TestHiddenTransfer: a leader stops if an ACL would hide a transfer from it.
+func TestHiddenTransfer(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx := w.Context()
+		term := clustertest.Must(election.New(w.Session(), "boss").Campaign(ctx))
+		ann := clustertest.Must(w.Cluster.Client(w, coord.WithBasicAuth("ann", "pw")).Session(ctx))
+		time.Sleep(time.Second) // virtual time
+
+		hide := &op.SetACL{Path: "/elections/boss", ACL: []op.ACL{{Perms: op.AllPerm, Scheme: "auth"}}, Version: op.AnyVersion}
+		clustertest.Must(ann.Conn().Do(ctx, hide))
+		time.AfterFunc(time.Second, func() { election.Transfer(ctx, ann, "boss", "next", "ann") })
+		clustertest.Must(election.New(ann, "boss", election.Candidate("next")).Campaign(ctx))
+		if term.Context().Err() == nil {
+			w.Error("the successor leads, and the context of the old term hasn't ended")
+		}
+	})
+}

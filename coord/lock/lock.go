@@ -161,6 +161,7 @@ func (m *Mutex) held(g *lock.Grant, scoped bool) (*Held, error) {
 	dir, err := recipe.Dir(recipe.LocksDir, m.spec.Name)
 	t := coord.Token{Dir: dir, Zxid: g.Token, Shared: m.spec.Mode == lock.Read, Slots: m.spec.Slots}
 	h := &Held{name: m.spec.Name, token: t, grant: g, hold: hold.Begin(m.s, g.Lost)}
+	background.CountGrant(h.Context())
 	if t.Shared {
 		readers.add(m.reader(scoped), h)
 	}
@@ -195,6 +196,7 @@ func (m *Mutex) Do(ctx context.Context, f func(ctx context.Context, token coord.
 			err = errors.Join(err, fmt.Errorf("the lock was lost: %w", lost))
 		}
 	}()
+	defer background.CountFunction(m.s.Conn())()
 	return f(within, h.Token())
 }
 

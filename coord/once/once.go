@@ -176,6 +176,7 @@ func (o *Once) Do(ctx context.Context, f func(context.Context) error) (err error
 		err = errors.Join(err, run.end(ctx, status, failed))
 	}()
 
+	defer background.CountFunction(o.s.Conn())()
 	if err := f(within); err != nil {
 		status, failed = err.Error(), true
 		stopped = within.Err() != nil

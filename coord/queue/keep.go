@@ -117,6 +117,7 @@ func (w *worker) process(x *Item, slot *queue.Slot) error {
 	late, stop := background.After(held, jobGrace)
 	defer stop()
 	result := make(chan error, 1)
+	ended := background.CountFunction(x.q.via.Conn())
 	go w.run(x, result)
 	var failure error
 	stopping := false
@@ -132,6 +133,7 @@ func (w *worker) process(x *Item, slot *queue.Slot) error {
 			returned()
 		}()
 	}
+	ended()
 	if x.settled() {
 		return nil
 	}

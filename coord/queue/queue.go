@@ -210,6 +210,7 @@ func (q *Queue) Do(ctx context.Context, f func(ctx context.Context, item *Item) 
 			err = errors.Join(err, x.finish(ctx, failure, errors.Is(ctx.Err(), context.Canceled)))
 		}
 	}()
+	defer background.CountFunction(q.via.Conn())()
 	failure = f(within, x)
 	return failure
 }

@@ -6,6 +6,8 @@
 //
 // Later calls of the same session begin after the abandoned work has finished. Otherwise a retry would find what the first
 // attempt has taken, or lose what it has taken itself when the first attempt is undone.
+//
+// The package also counts the program's own [Work] under the grants of a session.
 package background
 
 import (
@@ -151,6 +153,7 @@ type abandonedKey struct{}
 
 // Track returns the context for a new Client or Session. The Context of its Conn must be derived from it.
 func Track(ctx context.Context) context.Context {
+	ctx = context.WithValue(ctx, workKey{}, new(Work))
 	return context.WithValue(ctx, abandonedKey{}, new(abandoned))
 }
 

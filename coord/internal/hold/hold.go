@@ -26,7 +26,13 @@ type Hold struct {
 func Begin(s *coord.Session, lost func(context.Context) error) *Hold {
 	h := &Hold{s: s}
 	h.ctx, h.end = context.WithCancelCause(s.Context())
-	h.ended.Go(func() { h.end(lost(h.ctx)) })
+	h.ended.Go(func() {
+		why := lost(h.ctx)
+		h.end(why)
+		if errors.Is(why, &op.Error{Code: op.NotHolder}) {
+			go lock.Explained(why) // later, the session or the reason may be gone
+		}
+	})
 	return h
 }
 
@@ -48,7 +54,7 @@ func (h *Hold) Release(ctx context.Context, release func(context.Context) error)
 		// A successor waits for the release, or only the watch has failed.
 		recipe.CleanupFailed(h.s.Conn(), background.Finish(ctx, h.s.Conn(), release))
 	}
-	return lost
+	return lock.Explained(lost)
 }
 
 // Within returns a context that ends with ctx or the Hold, whichever ends first, and has its cause.

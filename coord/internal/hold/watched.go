@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/internal/recipe"
 )
 
@@ -26,6 +27,7 @@ func Watch(c recipe.Conn, lost func(context.Context) error) *Watched {
 	w.ctx, w.end = context.WithCancelCause(c.Context())
 	watching, stop := context.WithCancel(w.ctx)
 	w.stop = stop
+	background.CountGrant(watching)
 	w.start = time.AfterFunc(watchAfter, func() {
 		reason := lost(watching)
 		w.turn <- struct{}{}

@@ -127,6 +127,10 @@ func Until[T any](ctx context.Context, c recipe.Conn, filter watch.Filter, read 
 // UntilDeleted waits until the node that was created at czxid no longer exists.
 func UntilDeleted(ctx context.Context, c recipe.Conn, path string, czxid op.Zxid) error {
 	read := func(ctx context.Context, o op.ReadOptions) (gone bool, at op.Zxid, err error) {
+		if o.MinZxid != 0 { // the deletion's event has come, and a read would only delay the news
+			return true, o.MinZxid, nil
+		}
+
 		res, err := c.Read(ctx, &op.Exists{Path: path}, o)
 		if err != nil {
 			return false, 0, err

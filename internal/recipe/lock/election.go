@@ -357,8 +357,11 @@ func noPriorities(dir, other string) error {
 }
 
 func (e *Election) heldError(cause error) error {
+	ctx, cancel := e.aside()
+	defer cancel()
+
 	err := &HeldError{Err: &op.Error{Code: op.LockHeld, Outcome: op.Decided, Path: e.dir}, Cause: cause}
-	if i, lookErr := lookAt(e.conn.Context(), e.conn, e.c.Name, inspectFirst); lookErr == nil {
+	if i, lookErr := lookAt(ctx, e.conn, e.c.Name, inspectFirst); lookErr == nil {
 		err.Info = &i.Info
 		for n := range i.Holders {
 			i.Holders[n].Token = i.Leader.Token // the fencing token is that of the term
@@ -382,17 +385,18 @@ func waitEnded(cause error) string {
 // Resign ends the term and withdraws the candidate. If the term was already lost, the error is not_holder or
 // session_expired. After ErrHandover, it lets the successor begin.
 func (t *Term) Resign(context.Context) error {
-	ctx := t.queue.conn.Context()
 	end := historyRecord{Token: t.Token, Owner: t.ID, Session: t.queue.conn.Session(), Ended: Released}
 	err := t.queue.release(&op.Txn{Then: ending(deleteExact(t.Path, t.Token), t.record, end)}, t.Path)
 	if errors.Is(err, &op.Error{Code: op.BadVersion}) { // a transfer has changed the node
 		t.transferred.Store(true)
+		ctx, cancel := t.queue.aside()
+		defer cancel()
 		h, _ := t.queue.handoverOf(ctx, t.Token) // without it, only the history lacks a name
 		end.Ended, end.By = Broken, h.By
 		err = t.queue.release(&op.Txn{Then: ending(deleteParticipant(t.Path), t.record, end)}, t.Path)
 	}
 	if errors.Is(err, &op.Error{Code: op.NoNode}) {
-		err = t.queue.notHeld(ctx, t.Token, t.record)
+		err = Explained(t.queue.notHeld(t.Token, t.record, linearizable))
 	}
 	return t.queue.lost(err)
 }
@@ -428,11 +432,15 @@ func InTerm(ctx context.Context, c recipe.Conn, name string, token op.Zxid) (*Te
 	if t.record, err = recordOf(ctx, c, dir, l.Token); err != nil {
 		return nil, err
 	}
-	exists, err := t.queue.checkLeader(ctx, t.Path, t.Token)
-	if !exists {
-		return nil, cmp.Or(recipe.Unless(err, op.NotHolder), error(never))
+
+	p := &queuePosition{path: t.Path}
+	switch gone, changed, err := t.queue.readLoss(ctx, p, t.Token); {
+	case gone || err != nil:
+		return nil, cmp.Or(err, error(never))
+	case changed:
+		return t, Explained(t.queue.askedToResign(t.Token, p.zxid))
 	}
-	return t, err
+	return t, nil
 }
 
 // ElectionInfo is the state of an election. The leader, if there is one, is the only entry in Holders. Waiters has the

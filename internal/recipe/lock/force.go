@@ -61,7 +61,7 @@ func breakHolder(ctx context.Context, c recipe.Conn, dir string, token op.Zxid, 
 	case !ok || e.Code != op.NoNode:
 		return nil, err
 	case e.Path == h.Path:
-		return nil, (&waitQueue{conn: c, dir: dir}).notHeld(ctx, h.Token, record)
+		return nil, Explained((&waitQueue{conn: c, dir: dir}).notHeld(h.Token, record, linearizable))
 	case e.Index <= 1: // about the node of the holder that an earlier request has seen
 		return nil, notHolder
 	}

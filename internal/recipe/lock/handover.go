@@ -118,7 +118,7 @@ func planTransfer(ctx context.Context, r recipe.Reader, name, to, by string, tim
 		return txn, stillLeads(i)
 	}
 	if i.Resigning() && timed { // a repetition must not prolong the grace period
-		if h, err := timerOf(ctx, r, i.Dir); err != nil || (h.Token == i.Leader.Token && h.Next == op.Base(next.Path)) {
+		if h, err := timerOf(ctx, r, i.Dir, linearizable); err != nil || (h.Token == i.Leader.Token && h.Next == op.Base(next.Path)) {
 			return txn, err
 		}
 	}
@@ -173,8 +173,8 @@ func evicting(ctx context.Context, r recipe.Reader, dir string, l Leader, node *
 }
 
 // timerOf reads the timer of the last transfer in dir. The result is zero if that has expired.
-func timerOf(ctx context.Context, r recipe.Reader, dir string) (h handover, err error) {
-	res, err := r.Read(ctx, &op.Get{Path: op.Join(dir, locknode.MinHold)}, linearizable)
+func timerOf(ctx context.Context, r recipe.Reader, dir string, fresh op.ReadOptions) (h handover, err error) {
+	res, err := r.Read(ctx, &op.Get{Path: op.Join(dir, locknode.MinHold)}, fresh)
 	if err != nil || json.Unmarshal(res.Data, &h) != nil {
 		return handover{}, recipe.Unless(err, op.NoNode)
 	}
@@ -183,33 +183,11 @@ func timerOf(ctx context.Context, r recipe.Reader, dir string) (h handover, err 
 
 // handoverOf is like timerOf, but ignores the timer of another term.
 func (l *waitQueue) handoverOf(ctx context.Context, term op.Zxid) (handover, error) {
-	h, err := timerOf(ctx, l.conn, l.dir)
+	h, err := timerOf(ctx, l.conn, l.dir, linearizable)
 	if h.Token != term {
 		return handover{}, err
 	}
 	return h, err
-}
-
-// checkLeader returns not_holder if the node at path was deleted, or if its leader was asked to end this term.
-func (l *waitQueue) checkLeader(ctx context.Context, path string, term op.Zxid) (exists bool, _ error) {
-	res, err := l.conn.Read(ctx, &op.Exists{Path: path}, linearizable)
-	switch {
-	case err != nil:
-		return false, err
-	case res.Stat == nil:
-		return false, removedByOther(path)
-	case res.Stat.Mzxid < term:
-		return true, nil
-	}
-	who := "another client"
-	if h, _ := l.handoverOf(ctx, term); h.By != "" { // the leader must stop, even if that read fails
-		who = h.By
-	}
-	asked := &op.Error{
-		Code: op.NotHolder, Outcome: op.Decided, Path: l.dir,
-		Detail: fmt.Sprintf("%s has transferred the leadership of term %d; the next leader begins when this one has stopped and resigned", who, term),
-	}
-	return true, asked.WithCause(ErrHandover)
 }
 
 // resigning returns the leader and the stat of its node if it is the first participant of p's wait queue, and was asked to resign.

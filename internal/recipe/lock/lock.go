@@ -506,8 +506,11 @@ func (l *Lock) ahead(p *queuePosition) int {
 
 // heldError returns an error that describes the holder.
 func (l *Lock) heldError(cause error) error {
+	ctx, cancel := l.aside()
+	defer cancel()
+
 	e := &HeldError{Err: &op.Error{Code: op.LockHeld, Outcome: op.Decided, Path: l.dir}, Cause: cause}
-	if i, err := inspectFirst(l.conn.Context(), l.conn, nameOf(recipe.LocksDir, l.dir), l.dir); err == nil {
+	if i, err := inspectFirst(ctx, l.conn, nameOf(recipe.LocksDir, l.dir), l.dir); err == nil {
 		i.split()
 		e.Info = i
 	}
@@ -543,7 +546,7 @@ func (g *Grant) releasing() []op.Op {
 // ended converts the error of an operation on the holder's node.
 func (g *Grant) ended(err error) error {
 	if errors.Is(err, &op.Error{Code: op.NoNode}) {
-		err = g.queue.notHeld(g.queue.conn.Context(), g.Token, g.record)
+		err = Explained(g.queue.notHeld(g.Token, g.record, linearizable))
 	}
 	return g.queue.lost(err)
 }
@@ -554,52 +557,8 @@ func (g *Grant) check() error {
 	return g.ended(err)
 }
 
-// notHeld returns the error for a client that no longer holds the lock. It includes the reason if that was recorded.
-func (l *waitQueue) notHeld(ctx context.Context, token op.Zxid, record string) error {
-	how := "released, expired or broken"
-	if record != "" {
-		res, err := l.conn.Read(ctx, &op.Get{Path: record}, op.ReadOptions{Level: op.Linearizable})
-		if err == nil {
-			t := pastHolderOf(op.Node{Data: res.Data, Stat: *res.Stat})
-			how = t.end()
-		}
-	}
-	return &op.Error{
-		Code: op.NotHolder, Outcome: op.Decided, Path: l.dir,
-		Detail: fmt.Sprintf("token %d no longer holds the lock: %s", token, how),
-	}
-}
-
 // Lost waits until the lock is no longer held, and returns the reason: not_holder if Release or Break deleted its node;
 // session_expired if the session is lost or can't be confirmed. If ctx ends first, Lost returns its error.
 func (g *Grant) Lost(ctx context.Context) error {
 	return g.queue.waitUntilLost(ctx, &queuePosition{path: g.Path, zxid: g.Token}, g.Token, g.first, g.record)
-}
-
-// waitUntilLost waits until the node of p is deleted, or if p leads, until it is asked to resign. token is the fencing token of
-// the grant. See awaitLoss for granted.
-func (l *waitQueue) waitUntilLost(ctx context.Context, p *queuePosition, token, granted op.Zxid, record string) error {
-	within, end := l.during(ctx)
-	defer end()
-	for {
-		gone, err := l.awaitLoss(within, p, granted)
-		if err == nil && !gone {
-			err = l.refresh(within, p)
-		}
-		if err == nil && !gone && p.leads {
-			_, err = l.checkLeader(within, p.path, token)
-		}
-		switch {
-		case errors.Is(err, ErrHandover):
-			return err
-		case gone || errors.Is(err, &op.Error{Code: op.NotHolder}):
-			return l.lost(l.notHeld(within, token, record))
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case p.leads && errors.Is(err, &op.Error{Code: op.Denied}): // only a watch for the deletion outlasts a missing right
-			p.leads = false
-		case err != nil:
-			return l.lost(err)
-		}
-	}
 }

@@ -109,7 +109,10 @@ func (l *waitQueue) tidy(record string) {
 	if n < keepRecords || n*golden>>32%keepRecords != 0 {
 		return
 	}
-	res, err := l.conn.Read(l.conn.Context(), &op.Children{Path: historyOf(l.dir), Limit: maxTidied}, linearizable)
+
+	ctx, cancel := l.aside()
+	defer cancel()
+	res, err := l.conn.Read(ctx, &op.Children{Path: historyOf(l.dir), Limit: maxTidied}, linearizable)
 	if err != nil {
 		return // a later grant will do it
 	}

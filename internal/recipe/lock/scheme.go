@@ -2,7 +2,6 @@ package lock
 
 import (
 	"context"
-	"log/slog"
 	"slices"
 
 	"github.com/coord-kv/coord/internal/protocol/locknode"
@@ -94,41 +93,15 @@ func (l *Lock) awaitDowngraded(ctx context.Context, p *queuePosition, wait bool)
 	return nil
 }
 
-// awaitLoss waits until the holder's node may have been deleted, or that of a leader changed, and reports whether it saw a
-// deletion. If granted is the zxid at which the holder was the first participant, and errors are logged, it also watches who
-// arrives from then on. Other holders don't, so that an arrival wakes at most one.
-func (l *waitQueue) awaitLoss(ctx context.Context, p *queuePosition, granted op.Zxid) (gone bool, err error) {
-	f := watch.Filter{Path: p.path, Types: watch.TypesOf(op.Deleted)}
-	log := recipe.Log(l.conn)
-	logs := granted != 0 && log.Enabled(ctx, slog.LevelError)
-	if logs {
-		f = watch.Filter{Path: l.dir, Scope: watch.Children, Types: watch.TypesOf(op.Created, op.Deleted)}
-		p.zxid = max(p.zxid, granted)
-	}
-	if p.leads {
-		f.Types |= watch.TypesOf(op.Changed)
-	}
-	err = l.awaitEvents(ctx, p, f, func(list []op.Event) (changed bool) {
-		for _, ev := range list {
-			changed = changed || (ev.Path == p.path && ev.Type == op.Changed)
-			gone = gone || (ev.Path == p.path && deleted(ev))
-			if logs && !gone && ev.Type == op.Created && l.isStranger(ctx, p, ev) {
-				logs = false
-				log.Error("a client with another naming scheme may hold this lock too; give coord the scheme of that client",
-					"path", l.dir, "node", op.Base(ev.Path), "scheme", locknode.Family(ev.Path))
-			}
-		}
-		return gone || changed
-	})
-	return gone, err
-}
-
 // isStranger reports whether a new node is a participant of another library that ignores p. coord's own clients may arrive
 // with other names too, but they move or leave.
 func (l *waitQueue) isStranger(ctx context.Context, p *queuePosition, ev op.Event) bool {
 	if scheme := locknode.Family(ev.Path); scheme == "" || scheme == namingScheme(p.name()) {
 		return false
 	}
+
+	ctx, cancel := context.WithTimeout(ctx, reasonTime) // the next event may be a loss
+	defer cancel()
 	n, err := l.participant(ctx, op.Base(ev.Path), ev.Zxid)
 	if n == nil || err != nil {
 		return false

@@ -1,0 +1,86 @@
+package background
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/coord-kv/coord/internal/recipe"
+)
+
+// Work counts what a program does under the locks, terms, runs and items of one session. That work
+// needs time to stop before the session ends.
+type Work struct {
+	grants atomic.Int32
+
+	mu        sync.Mutex
+	functions int             // that a recipe has called under a grant
+	idle      chan struct{}   // closed when the last of them has returned
+	closed    <-chan struct{} // closed when the Close that has stopped them returns; may be nil
+}
+
+type workKey struct{}
+
+// WorkOf returns the work of the session with this context.
+func WorkOf(session context.Context) *Work { return session.Value(workKey{}).(*Work) }
+
+// CountGrant counts a grant until held ends, which must be derived from its session's context.
+func CountGrant(held context.Context) {
+	w := WorkOf(held)
+	w.grants.Add(1)
+	context.AfterFunc(held, func() { w.grants.Add(-1) })
+}
+
+// HasGrants reports whether the program may be working under a grant.
+func (w *Work) HasGrants() bool { return w.grants.Load() > 0 }
+
+// CountFunction counts a function that runs under a grant, until returned is called.
+func CountFunction(c recipe.Conn) (returned func()) {
+	w := WorkOf(c.Context())
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	w.functions++
+	if w.functions == 1 {
+		w.idle = make(chan struct{})
+	}
+	return w.returned
+}
+
+// returned lets the last function wait for a Close in progress. Otherwise its caller could end the
+// process first, and the grants would stay until the session expires.
+func (w *Work) returned() {
+	w.mu.Lock()
+	w.functions--
+	last, closed := w.functions == 0, w.closed
+	if last {
+		close(w.idle)
+	}
+	w.mu.Unlock()
+
+	if last && closed != nil {
+		<-closed
+	}
+}
+
+// Closing announces a Close, which closes the channel when it returns. The result is nil if no
+// function runs. Otherwise it waits until all have returned, for a limited time.
+func (w *Work) Closing(closed <-chan struct{}) (await func(limit time.Duration) bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.functions == 0 {
+		return nil
+	}
+
+	w.closed = closed
+	idle := w.idle
+	return func(limit time.Duration) bool {
+		select {
+		case <-idle:
+			return true
+		case <-time.After(limit):
+			return false
+		}
+	}
+}

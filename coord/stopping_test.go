@@ -1,0 +1,143 @@
+package coord_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/coordtest"
+	"github.com/coord-kv/coord/coord/lock"
+	"github.com/coord-kv/coord/coord/queue"
+)
+
+// How the work under a grant ends, beyond the table of test/holders. All times are virtual.
+
+// A job that Shutdown cuts short isn't acknowledged, and its item is free when Keep returns.
+func TestShutdownStopsJobFirst(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, cluster *coordtest.Cluster) {
+		ctx, worker := t.Context(), cluster.Client(t)
+		q := queue.New(ok(cluster.Client(t).Session(ctx))(t), "x")
+		ok(q.Push(ctx, nil))(t)
+
+		err := queue.Keep(ctx, worker.Keeper(nil), "x", func(held context.Context, _ *queue.Item) error {
+			go worker.Shutdown(ctx)
+			<-held.Done()
+			time.Sleep(2 * time.Second)
+			if _, err := q.TryReceive(ctx); !errors.Is(err, queue.ErrEmpty) {
+				t.Errorf("TryReceive while the job stops = %v, want ErrEmpty", err)
+			}
+			return nil
+		})
+		worker.Close() // as if the process ended
+
+		if !errors.Is(err, coord.ErrClosed) {
+			t.Errorf("Keep = %v, want ErrClosed", err)
+		}
+		ok(q.TryReceive(ctx))(t)
+	})
+}
+
+// A function may close its own session. Earlier writes are answered, and the lock is then free.
+func TestCloseInsideDo(t *testing.T) {
+	slowBubble(t, 1, 1, func(t *testing.T, cluster *coordtest.Cluster) {
+		ctx := t.Context()
+		s := ok(linkTo(t, cluster, 0, fourMbit).Session(ctx))(t)
+		written := make(chan error, 1)
+
+		lock.New(s, "x").Do(ctx, func(held context.Context, _ coord.Token) error {
+			go func() { written <- errOf(s.Set(ctx, "/bulk/0", make([]byte, 1e5))) }()
+			synctest.Wait()
+			if err := errors.Join(s.Close(held), <-written); err != nil {
+				t.Errorf("Close and the write before it: %v", err)
+			}
+			return nil
+		})
+		ok(lock.New(ok(cluster.Client(t).Session(ctx))(t), "x").TryLock(ctx))(t)
+	})
+}
+
+// Only a session with a grant ends before its deadline.
+func TestOnlyHoldersGiveUpEarly(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, cluster *coordtest.Cluster) {
+		ctx, c := t.Context(), cluster.Client(t)
+		holder, former := ok(c.Session(ctx))(t), ok(c.Session(ctx))(t)
+		if err := ok(lock.New(former, "x").Lock(ctx))(t).Unlock(ctx); err != nil {
+			t.Fatal(err)
+		}
+		ok(lock.New(holder, "x").Lock(ctx))(t)
+
+		cluster.Kill(0)
+		<-holder.Context().Done()
+		time.Sleep(2 * time.Second)
+		if former.Context().Err() != nil || time.Now().After(holder.ValidUntil()) {
+			t.Errorf("2 s after the holder's end, its deadline is in %v, and the other session has %v; want both to last",
+				time.Until(holder.ValidUntil()), context.Cause(former.Context()))
+		}
+	})
+}
+
+// The cause of a loss has its reason, although the context doesn't wait for that.
+func TestLossKeepsReason(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, cluster *coordtest.Cluster) {
+		ctx, c := t.Context(), cluster.Client(t)
+		held := ok(lock.New(ok(c.Session(ctx))(t), "x").Lock(ctx))(t).Context()
+		if err := lock.Break(ctx, c, "x", 0, "ann"); err != nil {
+			t.Fatal(err)
+		}
+
+		<-held.Done()
+		cause := context.Cause(held)
+		e, found := errors.AsType[*coord.Error](cause)
+		if !found || !strings.Contains(e.Detail, "ann") || e.Error() != cause.Error() {
+			t.Errorf("the cause is %v, and its *Error %v; want both to name ann", cause, e)
+		}
+	})
+}
+
+// Neither TryLock nor a later release waits for a download, only to describe the holder.
+func TestRefusalDoesntWaitForDownload(t *testing.T) {
+	slowBubble(t, 1, 1e5, func(t *testing.T, cluster *coordtest.Cluster) {
+		ctx := t.Context()
+		other := ok(cluster.Client(t).Session(ctx))(t)
+		ok(lock.New(other, "x", lock.Metadata(strings.Repeat("x", 1500))).Lock(ctx))(t)
+		for range 30 {
+			ok(other.Create(ctx, "/history/locks/x/r-", make([]byte, 100), coord.Sequence()))(t)
+		}
+
+		s := ok(linkTo(t, cluster, 0, fourMbit).Session(ctx))(t)
+		for range 150 {
+			go s.Get(ctx, "/bulk/0")
+		}
+		time.Sleep(2 * time.Second)
+
+		limited, cancel := context.WithTimeout(ctx, 10*time.Second)
+		defer cancel()
+		if _, err := lock.New(s, "x").TryLock(limited); !errors.Is(err, lock.ErrHeld) {
+			t.Errorf("TryLock = %v, want ErrHeld", err)
+		}
+	})
+}
+
+// A release succeeds although other transactions have taken the room for its response.
+func TestReleaseBehindFullWindow(t *testing.T) {
+	slowBubble(t, 1, 1500, func(t *testing.T, cluster *coordtest.Cluster) {
+		ctx := t.Context()
+		s := ok(linkTo(t, cluster, 0, fourMbit).Session(ctx))(t)
+		held := ok(lock.New(s, "x").Lock(ctx))(t)
+		for range 5 {
+			ok(s.Txn().Get("/bulk").Commit(ctx))(t)
+		}
+
+		for range 200 {
+			go s.Txn().Get("/bulk/0").Commit(ctx)
+		}
+		synctest.Wait()
+		if err := held.Unlock(ctx); err != nil {
+			t.Errorf("Unlock = %v", err)
+		}
+	})
+}

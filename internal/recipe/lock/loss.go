@@ -1,0 +1,170 @@
+package lock
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/watch"
+)
+
+// How a holder learns of its loss. The event is enough to stop it. No read may come first, because
+// on a congested link each one takes seconds, in which the next holder may begin.
+
+const (
+	// reasonTime limits the read of the reason for a loss. A program may log that before it stops.
+	reasonTime = 500 * time.Millisecond
+	// asideTime limits other reads without which a recipe can do, such as those that word an error.
+	asideTime = 2 * time.Second
+)
+
+// loss is a not_holder whose reason is read only when somebody asks for its text or its *op.Error.
+// errors.Is never waits for that.
+type loss struct {
+	bare      *op.Error
+	explained func() *op.Error
+}
+
+func (e *loss) Error() string      { return e.explained().Error() }
+func (e *loss) As(target any) bool { return errors.As(e.explained(), target) }
+func (e *loss) Unwrap() error      { return e.bare }
+
+// Explained returns an error of Lost as a plain *op.Error, for which it may have to read.
+func Explained(err error) error {
+	if e, ok := err.(*loss); ok {
+		return e.explained()
+	}
+	return err
+}
+
+// newLoss returns a loss whose detail describe reads. cause may be nil.
+func (l *waitQueue) newLoss(cause error, describe func(context.Context) string) error {
+	with := func(detail string) *op.Error {
+		return (&op.Error{Code: op.NotHolder, Outcome: op.Decided, Path: l.dir, Detail: detail}).WithCause(cause)
+	}
+
+	// With sync.OnceValue, a second caller would stop the virtual time of testing/synctest.
+	result := make(chan *op.Error, 1)
+	result <- nil
+	return &loss{with(""), func() *op.Error {
+		err := <-result
+		if err == nil {
+			ctx, cancel := context.WithTimeout(l.conn.Context(), reasonTime)
+			defer cancel()
+			err = with(describe(ctx))
+		}
+		result <- err
+		return err
+	}}
+}
+
+// aside returns the context for reads without which the recipe can do.
+func (l *waitQueue) aside() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(l.conn.Context(), asideTime)
+}
+
+// asOf reads a state that includes a zxid. The member that has sent its event needs no leader.
+func asOf(at op.Zxid) op.ReadOptions { return op.ReadOptions{Level: op.Eventual, MinZxid: at} }
+
+// notHeld returns the loss of a grant whose node is gone, with the reason if that was recorded.
+func (l *waitQueue) notHeld(token op.Zxid, record string, fresh op.ReadOptions) error {
+	return l.newLoss(nil, func(ctx context.Context) string {
+		how := "released, expired or broken"
+		if record != "" {
+			if res, err := l.conn.Read(ctx, &op.Get{Path: record}, fresh); err == nil {
+				t := pastHolderOf(op.Node{Data: res.Data, Stat: *res.Stat})
+				how = t.end()
+			}
+		}
+		return fmt.Sprintf("token %d no longer holds the lock: %s", token, how)
+	})
+}
+
+// askedToResign returns the loss of a term that a transfer up to this zxid has asked to end.
+func (l *waitQueue) askedToResign(term, at op.Zxid) error {
+	return l.newLoss(ErrHandover, func(ctx context.Context) string {
+		who := "another client"
+		if h, _ := timerOf(ctx, l.conn, l.dir, asOf(at)); h.Token == term && h.By != "" {
+			who = h.By
+		}
+		return fmt.Sprintf("%s has transferred the leadership of term %d; the next leader begins when this one has stopped and resigned", who, term)
+	})
+}
+
+// waitUntilLost waits until the node of p is deleted, or if p leads, until it is asked to resign.
+// token is the fencing token of the grant. See awaitLoss for granted.
+func (l *waitQueue) waitUntilLost(ctx context.Context, p *queuePosition, token, granted op.Zxid, record string) error {
+	within, end := l.during(ctx)
+	defer end()
+
+	for {
+		gone, changed, err := l.awaitLoss(within, p, granted)
+		if err == nil && !gone && !changed { // the watch may have missed events
+			gone, changed, err = l.readLoss(within, p, token)
+		}
+
+		switch {
+		case gone:
+			return l.lost(l.notHeld(token, record, asOf(p.zxid)))
+		case changed && p.leads:
+			return l.askedToResign(token, p.zxid)
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case err != nil:
+			return l.lost(err)
+		}
+	}
+}
+
+// awaitLoss waits until the holder's node is deleted, that of a leader is changed, or events may
+// have been missed. If granted is the zxid at which the holder was the first participant, and
+// errors are logged, it also watches who arrives from then on. Other holders don't, so that an
+// arrival wakes at most one.
+func (l *waitQueue) awaitLoss(ctx context.Context, p *queuePosition, granted op.Zxid) (gone, changed bool, err error) {
+	f := watch.Filter{Path: p.path, Types: watch.TypesOf(op.Deleted)}
+	log := recipe.Log(l.conn)
+	logs := granted != 0 && log.Enabled(ctx, slog.LevelError)
+	if logs {
+		f = watch.Filter{Path: l.dir, Scope: watch.Children, Types: watch.TypesOf(op.Created, op.Deleted)}
+		p.zxid = max(p.zxid, granted)
+	}
+	if p.leads { // a watch of the node alone wouldn't end when the directory's ACL hides transfers
+		f = watch.Filter{Path: l.dir, Scope: watch.Children, Types: f.Types | watch.TypesOf(op.Changed)}
+	}
+
+	err = l.awaitEvents(ctx, p, f, func(list []op.Event) bool {
+		for _, ev := range list {
+			changed = changed || (ev.Path == p.path && ev.Type == op.Changed)
+			gone = gone || (ev.Path == p.path && deleted(ev))
+		}
+		if gone || changed {
+			return true
+		}
+
+		for _, ev := range list {
+			if logs && ev.Type == op.Created && l.isStranger(ctx, p, ev) {
+				logs = false
+				log.Error("a client with another naming scheme may hold this lock too; give coord the scheme of that client",
+					"path", l.dir, "node", op.Base(ev.Path), "scheme", locknode.Family(ev.Path))
+			}
+		}
+		return false
+	})
+	return gone, changed, err
+}
+
+// readLoss reports whether the node of p is gone, or was changed after token. p.zxid advances.
+func (l *waitQueue) readLoss(ctx context.Context, p *queuePosition, token op.Zxid) (gone, changed bool, _ error) {
+	res, err := l.conn.Read(ctx, &op.Exists{Path: p.path}, linearizable)
+	if err != nil {
+		return false, false, err
+	}
+
+	p.zxid = res.Zxid
+	return res.Stat == nil, res.Stat != nil && res.Stat.Mzxid > token, nil
+}
