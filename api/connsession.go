@@ -23,7 +23,7 @@ import (
 // with the session.
 func (x *conn) watchSession(ttl time.Duration) {
 	x.ttl.Store(int64(ttl))
-	x.due = time.Now().Add(ttl / 3)
+	x.due = x.nextKeepAlive(ttl)
 	x.retimed = make(chan struct{}, 1)
 	x.stop = x.c.s.backend.FollowSession(x.ID, func(s fsm.SessionChange) {
 		if s.Ended {
@@ -35,6 +35,12 @@ func (x *conn) watchSession(ttl time.Duration) {
 			}
 		}
 	})
+}
+
+// nextKeepAlive also times the event "alive". The system closes the connection of a client that is
+// cut off after WriteTimeout, which looks like a hang-up. That client must miss the event earlier.
+func (x *conn) nextKeepAlive(ttl time.Duration) time.Time {
+	return time.Now().Add(min(ttl, x.c.s.limits.WriteTimeout) / 3)
 }
 
 // watchNamedSession is watchSession for the session that the request names.
@@ -68,7 +74,7 @@ func (x *conn) Renew(ctx context.Context) error {
 		x.due = time.Now().Add(time.Hour)
 		return nil
 	}
-	x.due = time.Now().Add(ttl / 3)
+	x.due = x.nextKeepAlive(ttl)
 	ctx, cancel := context.WithTimeout(ctx, ttl/3)
 	defer cancel()
 	_, err := x.c.s.backend.KeepAlive(ctx, x.ID)
@@ -196,7 +202,7 @@ func (x *conn) Grant(urls handler.URLs) (lease spec.Lease, err error) {
 		}
 		ctx, cancel := x.c.withTimeout()
 		defer cancel()
-		x.due = time.Now().Add(ttl / 3)
+		x.due = x.nextKeepAlive(ttl)
 		if ttl, err = keepAlive(ctx, x.ID); err != nil {
 			return lease, handler.ReadError(err)
 		}

@@ -126,6 +126,14 @@ func (o *outage) session() *reply {
 	return s
 }
 
+// keepAlive lets time pass in which a session lives on, but renews no grant.
+func (o *outage) keepAlive(s *reply, d time.Duration) {
+	for range d / time.Second {
+		o.want(200, s, "PUT /v1/leases/"+s.Session+"/keepalive")
+		o.pass(time.Second)
+	}
+}
+
 func (o *outage) wantNodes(s *reply, want bool) {
 	o.Helper()
 	if n := o.want(200, nil, "GET /v1/sessions/"+s.Session).Ephemerals; n > 0 != want {
@@ -175,7 +183,8 @@ const (
 	joinGroup = "PUT /v1/groups/x/members/m"
 )
 
-// A client that hangs up or is sent away during an outage has no nodes afterwards.
+// A client that hangs up or is sent away during an outage has no nodes afterwards. A holder that
+// was sent away first has one ttl to stop.
 func TestOutageLeavesNothing(t *testing.T) {
 	for name, c := range map[string]struct{ holder, request string }{
 		"lock":          {lock, lock + "?wait=9m"},
@@ -192,6 +201,7 @@ func TestOutageLeavesNothing(t *testing.T) {
 			}
 			for _, hangsUp := range []bool{true, false} {
 				s := o.session()
+				o.want(200, s, "PATCH /v1/leases/"+s.Session+` {"ttl":"30s"}`)
 				_, hangUp := o.stay(s, c.request)
 				o.wantNodes(s, true)
 				o.Partition(o.bad)
@@ -201,6 +211,10 @@ func TestOutageLeavesNothing(t *testing.T) {
 				}
 				o.pass(12 * time.Second)
 				o.recover()
+				if !hangsUp && strings.Contains(c.request, "?hold") {
+					o.wantNodes(s, true)
+					o.keepAlive(s, 30*time.Second)
+				}
 				o.wantNodes(s, false)
 			}
 		})
@@ -210,7 +224,7 @@ func TestOutageLeavesNothing(t *testing.T) {
 // The same applies to a session that was opened for the request.
 func TestOutageClosesSession(t *testing.T) {
 	inOutage(t, "holder and waiter", func(o *outage) {
-		o.stay(nil, lock+"?hold&ttl=10m")
+		o.stay(nil, lock+"?hold")
 		waiter, _ := o.stay(nil, lock+"?wait=9m&ttl=10m")
 		o.Partition(o.bad)
 		o.pass(7 * time.Second)
@@ -436,9 +450,9 @@ func TestDelayEndsOnlyItsLock(t *testing.T) {
 		o.want(201, nil, lock+"?wait=5s")
 	})
 	inOutage(t, "its owner passes the delay after an outage", func(o *outage) {
-		_, hangUp := o.stay(nil, lock+"?hold&delay=1h&owner=a&ttl=10m")
+		_, hangUp := o.stay(nil, lock+"?hold&delay=1h&owner=a")
 		o.Partition(o.bad)
-		o.pass(13 * time.Second)
+		o.pass(20 * time.Second) // its lease expires
 		hangUp()
 		o.recover()
 
@@ -455,4 +469,69 @@ func withHold(request string) string {
 		separator = "&"
 	}
 	return words[0] + " " + words[1] + separator + "hold " + words[2]
+}
+
+// A lock with a delay, in a lease that lives on, outlasts an outage by its ttl and its delay.
+func TestDelayFollowsTimeToStop(t *testing.T) {
+	inOutage(t, "stale member", func(o *outage) {
+		s, _ := o.stay(nil, lock+"?hold&delay=5s")
+		o.Partition(o.bad)
+		o.keepAlive(s, 8*time.Second)
+		o.Heal()
+
+		o.keepAlive(s, 13*time.Second)
+		o.want(409, nil, lock)
+		o.keepAlive(s, 12*time.Second)
+		o.want(201, nil, lock)
+	})
+}
+
+// A hang-up ends an instance or a member also if its member hasn't seen the last renewal yet.
+func TestHangUpAtLaggingMember(t *testing.T) {
+	for _, name := range []string{"instance", "member"} {
+		inOutage(t, name, func(o *outage) {
+			k, s := grantKinds[name], o.session()
+			g, hangUp := o.stay(s, withHold(k.acquire))
+			o.Partition(o.bad)
+			o.want(200, s, k.renew+" "+g.Renew)
+			hangUp()
+
+			o.recover()
+			o.wantNodes(s, false)
+		})
+	}
+}
+
+// An instance whose hold a member has ended gives way to the same request, and to no other.
+func TestInstanceRegistersAgain(t *testing.T) {
+	inOutage(t, "in a new lease", func(o *outage) {
+		request := instance + "?hold" + address
+		o.stay(o.session(), request)
+		o.want(409, nil, request)
+
+		o.Partition(o.bad)
+		o.pass(7 * time.Second)
+		o.recover()
+		o.want(409, nil, instance+`?hold {"address":"10.0.0.1","port":2}`)
+		if again, _ := o.stay(nil, request); again.status.Load() != 200 {
+			o.Errorf("the same request got %d, want 200", again.status.Load())
+		}
+	})
+}
+
+// With a long ttl, "alive" still comes three times before a member gives up a silent connection.
+func TestAliveWithLongTTL(t *testing.T) {
+	inOutage(t, "lock", func(o *outage) {
+		ctx, cancel := context.WithTimeout(o.Context(), 31*time.Second)
+		defer cancel()
+		resp, err := o.begin(ctx, o.good, nil, lock+"?hold&ttl=10m")
+		if err != nil {
+			o.Fatal(err)
+		}
+		defer resp.Body.Close()
+
+		if events, _ := io.ReadAll(resp.Body); strings.Count(string(events), `"alive"`) != 3 {
+			o.Errorf("got %s, want alive three times", events)
+		}
+	})
 }

@@ -133,11 +133,15 @@ func (s *Server) serve(ctx context.Context, srv *http.Server, fast *fastpath.Lis
 	recording, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go s.vitals.Run(recording)
+	requests, abort := context.WithCancelCause(context.Background())
+	srv.BaseContext = func(net.Listener) context.Context { return requests }
+	defer abort(http.ErrServerClosed)
 	done := make(chan error, 1)
 	stop := context.AfterFunc(ctx, func() { done <- s.shutdown(srv, fast) })
 	err := accept()
 	if stop() {
 		context.AfterFunc(ctx, s.frontend.StartDraining) // ends the cleanups that wait for the cluster
+		abort(http.ErrServerClosed)                      // or Close would look like the clients' hang-up
 		srv.Close()
 		cancel()
 		fast.Wait(recording) // closes its connections

@@ -75,6 +75,15 @@ func (m *machine) account(s *session, alive bool) {
 // clientSessions returns the number of sessions that count for Limits.Sessions.
 func (s *state) clientSessions() int64 { return int64(s.sessions.Len() - s.requestSessions.Len()) }
 
+// ClaimExpires reports whether the claim of the ephemeral node at path has a request session.
+func (v *View) ClaimExpires(path string) bool {
+	of := request{v.Owner(path), v.Claim(path)}
+	for r := range v.State.(*state).requestSessions.Ascend(requestSession{request: of}) {
+		return r.request == of
+	}
+	return false
+}
+
 // endRequests withdraws the claims of a session's waiting requests.
 func (m *machine) endRequests(id op.SessionID) {
 	var claims []uint64

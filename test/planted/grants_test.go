@@ -19,8 +19,17 @@ func init() {
 			{"internal/recipe/lock/handover.go", `if leader.grace > 0 && enforced {`, `if leader.grace < 0 {`},
 		}, "internal/recipe/lock:TestScenarios"},
 		{"stop-releases-hold", "a member that stops gives a lock away while its holder is still working", []edit{
-			{"api/hold.go", `(w.c.s.frontend.IsDraining() || denied)`, `denied`},
+			{"api/hold.go", `case !hungUp:`, `case !hungUp && !w.c.s.frontend.IsDraining():`},
 		}, "test/whole:TestStopKeepsGrants"},
+		{"revocation-releases-hold", "a removed token frees a lock while its holder is still working", []edit{
+			{"api/hold.go", `context.Cause(w.c.r.Context()) ==`, `w.c.r.Context().Err() ==`},
+		}, "test/whole:TestHolders/token_is_removed"},
+		{"no-time-to-stop", "a Go holder that is cut off is told to stop only when its session expires", []edit{
+			{"coord/deadline.go", `-min(l.ttl/6, stopTime)`, `0`},
+		}, "test/whole:TestHolders/program_is_cut_off"},
+		{"close-before-stop", "Shutdown frees a lock under a running function", []edit{
+			{"coord/session.go", `awaitWork(stopTime)`, `awaitWork(0)`},
+		}, "test/whole:TestHolders/program_shuts"},
 		{"delay-kills-other-grants", "the end of a connection with a delayed lock ends the other grants of its lease", []edit{
 			{"fsm/claim.go", `return others || len(claimed) == 0`, `return len(claimed) == 0`},
 		}, "api:TestDelayEndsOnlyItsLock"},

@@ -165,7 +165,8 @@ func (s *httpSession) request(a *attempt, opens, hold bool) (method, path, body 
 		method, path = "PUT", a.url+"/members/"+soleID
 	case instance:
 		method, path = "PUT", a.url+"/instances/"+soleID
-		body = `{"address":"` + serviceIP + `","port":80}`
+		// With the same port, it would count as the same instance.
+		body = fmt.Sprintf(`{"address":%q,"port":%d}`, serviceIP, 1000+s.ports.Add(1))
 	case item:
 		path, q = a.url+"/receive", url.Values{"wait": {a.wait.String()}}
 	case onceRun:

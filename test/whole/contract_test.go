@@ -72,6 +72,7 @@ type contract struct {
 	things   []*thing
 	end      time.Time
 	observer *http.Client // of the operator and the fence; it never pauses
+	ports    atomic.Int32 // number of ports that instances have got
 
 	mu      sync.Mutex
 	told    check.Contract

@@ -35,9 +35,9 @@ import (
 //
 //  4. Held by a connection, only with ?hold (api/hold.go). If the client disconnects, the member
 //     ends the grant. If the member fails, the grant stays as in state 3, because the client may
-//     still be working. If it stops, it leaves a request session behind that ends the grant after a
-//     ttl. A renewal gives the node a new claim, so it outlasts that, and any cleanup that is still
-//     on its way.
+//     still be working. If it ends the hold itself, for whatever reason, it leaves a request
+//     session behind that ends the grant after a ttl. A renewal gives the node a new claim, so it
+//     outlasts that, and any cleanup that is still on its way.
 //
 //  5. Ended: by a release (release.go), by the end of its session, or by an operator. A lease that
 //     was opened for the request ends with its last grant.

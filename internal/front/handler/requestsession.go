@@ -205,11 +205,15 @@ func (c *Conn) Deliver() error {
 }
 
 // ExpireClaim has the claim withdrawn after a timeout, also if this member is gone by then. It
-// opens a request session that nobody keeps alive.
+// opens a request session that nobody keeps alive, if necessary after an outage.
 func (c *Conn) ExpireClaim(timeout time.Duration) error {
 	if c.claim.id == 0 || c.StateVersion() < stateversion.RequestSessions {
 		return op.Errorf(op.Unsupported, "this needs state version %d: see coord upgrade", stateversion.RequestSessions)
 	}
-	_, err := c.Do(c.Ctx, &op.OpenSession{Timeout: timeout, Name: "an ended connection of " + c.ID.String()})
-	return err
+
+	timer := &op.OpenSession{Timeout: timeout, Name: "an ended connection of " + c.ID.String()}
+	if _, err := c.Do(c.Ctx, timer); err != nil {
+		c.CleanUp(timer) // a second timer does no harm
+	}
+	return nil
 }
