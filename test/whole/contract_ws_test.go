@@ -24,6 +24,9 @@ type message = map[string]any
 // wsSession is a session on one WebSocket after the other.
 type wsSession struct {
 	*tenant
+	dial        workload.Dialer
+	credentials string
+
 	connecting iolock.Mutex // guards what follows
 	socket     *socket
 	id, secret string
@@ -51,7 +54,7 @@ type loss struct {
 
 func openWebSocket(p *tenant) session {
 	p.name = "ws-" + p.name
-	s := &wsSession{tenant: p}
+	s := &wsSession{tenant: p, dial: p.dialerAt(p.host)}
 	if s.connect() == nil {
 		return nil
 	}
@@ -68,7 +71,7 @@ func (s *wsSession) connect() *socket {
 	if s.socket != nil && s.socket.open.Err() == nil {
 		return s.socket
 	}
-	dialer := websocket.Dialer{NetDialContext: s.dialerAt(s.host), HandshakeTimeout: time.Second}
+	dialer := websocket.Dialer{NetDialContext: s.dial, HandshakeTimeout: time.Second}
 	conn, _, err := dialer.Dial(strings.Replace(s.URL(oneOf(s.contract, s.Machines...)), "http", "ws", 1)+"/v1/ws", nil)
 	if err != nil {
 		return nil
@@ -85,7 +88,7 @@ func (s *wsSession) connect() *socket {
 	if s.id != "" {
 		hello = message{"resume": s.id, "secret": s.secret}
 	}
-	r := k.call(s.world, message{"op": "hello", "session": hello}, 0)
+	r := k.call(s.world, message{"op": "hello", "session": hello, "credentials": s.credentials}, 0)
 	if !r.ok() {
 		s.expired = r.ended()
 		k.Close()

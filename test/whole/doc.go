@@ -16,6 +16,8 @@
 // told. It has a client for each interface (contract_http_test.go, contract_ws_test.go, contract_go_test.go); contract_things_test.go has
 // the operator.
 //
+// TestHolders (succession_test.go) plays the table of test/holders.
+//
 // In the other tests, the clients are those of test/workload, the Go client's recipes (recipes_test.go, holders_test.go), and clients that stall
 // (rude_test.go). After every scenario, the cluster must recover, nothing may be left over (leftovers_test.go), and the
 // checkers of test/check judge the history.

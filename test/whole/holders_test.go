@@ -21,9 +21,9 @@ const holderTTL = 4 * time.Second
 // attemptTime limits one attempt of a client of a recipe. It is enough to outlast an abandoned session.
 const attemptTime = 15 * time.Second
 
-// holders has the contexts of those who were granted something. In virtual time, no program is late, so a context that hasn't ended
+// holderLog has the contexts of those who were granted something. In virtual time, no program is late, so a context that hasn't ended
 // means that its owner relies on the grant.
-type holders struct {
+type holderLog struct {
 	mu   sync.Mutex
 	live []holder
 }
@@ -34,7 +34,7 @@ type holder struct {
 }
 
 // admit records a grant, and fails the run if the holders then weigh more than the capacity.
-func (h *holders) admit(ctx context.Context, w *world, weight, capacity int, what string) {
+func (h *holderLog) admit(ctx context.Context, w *world, weight, capacity int, what string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.live = slices.DeleteFunc(append(h.live, holder{ctx, weight}), func(x holder) bool { return x.ctx.Err() != nil })
@@ -49,7 +49,7 @@ func (h *holders) admit(ctx context.Context, w *world, weight, capacity int, wha
 }
 
 // hold relies on a grant for a moment, or until it is lost. Sometimes the moment is longer than a session's timeout.
-func (h *holders) hold(ctx context.Context, w *world, weight, capacity int, what string) {
+func (h *holderLog) hold(ctx context.Context, w *world, weight, capacity int, what string) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	h.admit(ctx, w, weight, capacity, what)
@@ -80,8 +80,8 @@ func (w *world) inSession(does string, attempt func(ctx context.Context, c *coor
 
 // startHolders starts the clients of the recipes that grant something to one session at a time.
 func (w *world) startHolders() {
-	var readWrite, semaphore, leaders, runs holders
-	take := func(all *holders, weight, capacity int, what string, mutex func(*coord.Session) *lock.Mutex) {
+	var readWrite, semaphore, leaders, runs holderLog
+	take := func(all *holderLog, weight, capacity int, what string, mutex func(*coord.Session) *lock.Mutex) {
 		w.inSession("takes "+what, func(ctx context.Context, _ *coord.Client, s *coord.Session) bool {
 			return w.Worked(mutex(s).Do(ctx, func(ctx context.Context, _ coord.Token) error {
 				all.hold(ctx, w, weight, capacity, what)

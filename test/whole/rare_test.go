@@ -78,7 +78,7 @@ func (w *world) lostResponses() {
 
 // holderCutOff: a holder reaches no member. It stops relying on its lock before the next holder gets that.
 func (w *world) holderCutOff() {
-	var all holders
+	var all holderLog
 	ctx, cancel := context.WithTimeout(w.Context(), patience)
 	defer cancel()
 	for range 4 {

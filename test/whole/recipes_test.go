@@ -88,8 +88,8 @@ func (w *world) useWorkers() {
 	for range 2 {
 		w.keep("queue.Keep", func(ctx context.Context, k *coord.Keeper) error {
 			return queue.Keep(ctx, k, "tasks", func(ctx context.Context, item *queue.Item) error {
-				all, _ := jobs.LoadOrStore(string(item.Data), new(holders))
-				all.(*holders).hold(ctx, w, 1, 1, "the item "+item.ID)
+				all, _ := jobs.LoadOrStore(string(item.Data), new(holderLog))
+				all.(*holderLog).hold(ctx, w, 1, 1, "the item "+item.ID)
 				if item.Attempts == 1 && w.Rand.IntN(4) == 0 {
 					return errors.New("the first attempt fails")
 				}
