@@ -12,6 +12,8 @@ import (
 // A pong lets a holder go on working, so it must not overtake a download while the client is still
 // finding out that it has lost something. That takes reads, each of which waits for a large
 // message. If these are too slow, the session ends, as it would without any overtaking.
+//
+// Add no rule here. docs/adr/0025-keep-alives-overtake-downloads.md says when this file can go.
 
 // lossMessages is the number of large messages during which a client begins to watch, gets the
 // event of a loss, and reads its reason.
