@@ -29,10 +29,10 @@
 // # Limitations
 //
 // Processes of another user (sudo, setuid) can't be signalled: Wait stops waiting for them after ten seconds. If the
-// supervisor is killed by SIGKILL, the group is killed, but not processes that have left it. If this process is killed
-// at the same time, only the program itself is killed. On other systems than Linux, only processes in the group are
-// found, none if the supervisor and this process are killed together, and the program can't read from the terminal in a
-// pipeline.
+// supervisor is killed by SIGKILL, the group is killed, but not processes that have left it: Wait gives them the grace
+// period. If this process is killed at the same time, only the program itself is killed. On other systems than Linux,
+// only processes in the group are found, none if the supervisor and this process are killed together, and the program
+// can't read from the terminal in a pipeline.
 //
 // # Windows
 //

@@ -66,7 +66,7 @@ func Start(c Command) (*Process, error) {
 		signal.Stop(p.signals)
 		return nil, err
 	}
-	go p.forward(c.Drain, c.Drained)
+	go p.forward(c.Grace, c.Drain, c.Drained)
 	return p, nil
 }
 
@@ -155,7 +155,7 @@ func (p *Process) startProgram(plan *plan) error {
 }
 
 // forward forwards signals until no process of the program is left.
-func (p *Process) forward(drain time.Duration, instead func(*Process)) {
+func (p *Process) forward(grace, drain time.Duration, instead func(*Process)) {
 	defer close(p.done)
 	defer p.terminal.takeBack()
 	defer signal.Stop(p.signals)
@@ -165,6 +165,9 @@ func (p *Process) forward(drain time.Duration, instead func(*Process)) {
 		if err := p.in.Decode(&r); err != nil { // the supervisor was killed, so the kernel kills the program
 			syscall.Kill(-p.pid, syscall.SIGKILL)
 			r.Status = syscall.WaitStatus(syscall.SIGKILL)
+
+			// A nested command's program is only now told to stop, and nothing reports its end.
+			time.Sleep(grace)
 		}
 		last <- r
 	}()

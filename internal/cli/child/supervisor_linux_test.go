@@ -1,0 +1,58 @@
+package child_test
+
+import (
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/coord-kv/coord/internal/cli/child"
+	"github.com/coord-kv/coord/test/testenv"
+)
+
+// init can end the main thread alone, as pthread_exit does. TestMain may run on another thread.
+func init() {
+	if os.Getenv("END_MAIN_THREAD") != "" {
+		syscall.Syscall(syscall.SYS_EXIT, 0, 0, 0)
+	}
+}
+
+// A program whose main thread has ended looks like a zombie, but its other threads work on.
+func TestStopWithoutMainThread(t *testing.T) {
+	c := run(t, child.Command{Env: []string{"SELF=" + os.Args[0]}}, `echo $$; END_MAIN_THREAD=1 exec "$SELF"`)
+	pid := c.pid()
+	waitFor(t, "the main thread has ended", func() bool { return testenv.ProcessState(pid) == "Z" })
+
+	c.Stop(errLost, 0)
+	if r := c.Wait(); r.Signal == 0 {
+		t.Errorf("the result is %+v, want the end by a signal", r)
+	}
+}
+
+// Each process starts the next one and exits, so one listing of /proc may have none that still runs.
+func TestWaitsForHandedOnWork(t *testing.T) {
+	done := filepath.Join(t.TempDir(), "done")
+	run(t, child.Command{Env: []string{"DONE=" + done}, Grace: patient}, `trap '' TERM
+		step() { if [ $1 = 0 ]; then : >"$DONE"; else step $(($1 - 1)) & fi; }
+		step 100`).Wait()
+
+	if _, err := os.Stat(done); err != nil {
+		t.Errorf("Wait has returned before the last process has ended: %v", err)
+	}
+}
+
+// The program of a nested command has its own group and supervisor, and so its time to stop.
+func TestSupervisorKilled(t *testing.T) {
+	testenv.Long(t)
+	const inner = `trap 'sleep 0.5; exit' TERM; echo $$; while :; do sleep 0.05; done`
+	c := run(t, child.Command{Env: []string{"SELF=" + os.Args[0], "INNER=" + inner}, Grace: 5 * time.Second},
+		`echo $PPID; CHILD_OF_TEST=$INNER exec "$SELF"`)
+	supervisor, program := c.pid(), c.pid()
+
+	syscall.Kill(supervisor, syscall.SIGKILL)
+	c.Wait()
+	if testenv.Alive(program) {
+		t.Error("Wait has returned while the nested program still runs")
+	}
+}
