@@ -3,7 +3,6 @@ package e2e
 import (
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"strings"
@@ -35,7 +34,8 @@ func TestZooKeeperHolders(t *testing.T) {
 		}
 		t.Run("cut off "+role, func(t *testing.T) {
 			t.Parallel()
-			c, cut := startLinkedCluster(t)
+			c := &cluster{t: t, prepare: withZooKeeperPort(t)}
+			cut := c.startLinked()
 			p := choose(c)
 			holders := startHolders(t, p)
 			cut.Store(p)
@@ -147,62 +147,6 @@ func checkHolders(t *testing.T, holders []*holder, healthy, paused *process) {
 			check(h, *h.answered.Load())
 		}
 	}
-}
-
-// startLinkedCluster starts three members that reach each other only through the test. Everything from and to the member in cut
-// is dropped.
-func startLinkedCluster(t *testing.T) (c *cluster, cut *atomic.Pointer[process]) {
-	c, cut = &cluster{t: t, prepare: withZooKeeperPort(t)}, new(atomic.Pointer[process])
-	for range 3 {
-		c.add(t)
-	}
-	for _, from := range c.members {
-		from.list = from.name + "=" + testenv.FreeAddr(t) // a member announces this address, so it must lead nowhere
-		for _, to := range c.others(from) {
-			from.list += "," + to.name + "=" + link(t, to.peers, func() bool { return cut.Load() == from || cut.Load() == to })
-		}
-		c.start(from)
-	}
-	t.Cleanup(c.stop)
-	for _, p := range c.members {
-		c.waitReady(p)
-	}
-	return c, cut
-}
-
-// link returns an address that leads to target while isCut is false.
-func link(t *testing.T, target string, isCut func() bool) string {
-	ln := orPanic(net.Listen("tcp", "127.0.0.1:0"))
-	t.Cleanup(func() { ln.Close() })
-	carry := func(from, to net.Conn) {
-		defer to.Close()
-		for b := make([]byte, 32<<10); ; {
-			n, err := from.Read(b)
-			if isCut() {
-				<-t.Context().Done()
-				return
-			}
-			to.Write(b[:n])
-			if err != nil {
-				return
-			}
-		}
-	}
-	go func() {
-		for {
-			a, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			if b, err := net.Dial("tcp", target); err != nil {
-				a.Close()
-			} else {
-				go carry(a, b)
-				go carry(b, a)
-			}
-		}
-	}()
-	return ln.Addr().String()
 }
 
 // smallVolume leaves the healthy members ample room. Otherwise the leader would drop its log and send a snapshot, which frees the full
