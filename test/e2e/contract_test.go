@@ -82,7 +82,7 @@ func TestContractOfSeveralLocks(t *testing.T) {
 }
 
 // TestContractOfOperator: a transfer lets the leader finish before the named candidate begins, and an undo leaves it alone. An import
-// that overwrites the election stops it, and lets the next one in.
+// that overwrites the election needs force. It then stops the leader, and lets the next one in.
 func TestContractOfOperator(t *testing.T) {
 	t.Parallel()
 	const election = "/shop/leader"
@@ -108,7 +108,8 @@ func TestContractOfOperator(t *testing.T) {
 	c.command("set", "/result", "x", "--fence", "term:"+election+"="+term).says(0)
 	d.expect(t, "first begins", "first ends", "backup begins")
 
-	c.command("import", "/shop", file, "--yes").says(0)
+	c.command("import", "/shop", file, "--yes").says(2, "would bypass")
+	c.command("import", "/shop", file, "--yes", "--force").says(0)
 	backup.says(123)
 	c.command("set", "/result", "x", "--fence", "term:"+election+"="+preferred.line()).says(0)
 }
