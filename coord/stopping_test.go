@@ -122,22 +122,51 @@ func TestRefusalDoesntWaitForDownload(t *testing.T) {
 	})
 }
 
-// A release succeeds although other transactions have taken the room for its response.
+// A release succeeds although other writes have taken the room for its response.
 func TestReleaseBehindFullWindow(t *testing.T) {
-	slowBubble(t, 1, 1500, func(t *testing.T, cluster *coordtest.Cluster) {
+	slowBubble(t, 1, 1, func(t *testing.T, cluster *coordtest.Cluster) {
 		ctx := t.Context()
+		lower := &coord.Request{Method: "PUT", Path: "/v1/cluster/limits", Body: []byte(`{"session_results":4096}`)}
+		ok(cluster.Client(t).Do(ctx, lower))(t)
 		s := ok(linkTo(t, cluster, 0, fourMbit).Session(ctx))(t)
 		held := ok(lock.New(s, "x").Lock(ctx))(t)
-		for range 5 {
-			ok(s.Txn().Get("/bulk").Commit(ctx))(t)
-		}
 
 		for range 200 {
-			go s.Txn().Get("/bulk/0").Commit(ctx)
+			go s.Set(ctx, "/bulk/0", nil)
 		}
 		synctest.Wait()
 		if err := held.Unlock(ctx); err != nil {
 			t.Errorf("Unlock = %v", err)
 		}
 	})
+}
+
+// Among small responses, a confirmation doesn't arrive long before the event of an earlier loss.
+func TestLossComesBeforeConfirmation(t *testing.T) {
+	const ttl = 6 * time.Second
+	for after := 100 * time.Millisecond; after < 3*time.Second; after += 700 * time.Millisecond {
+		slowBubble(t, 1, 1900, func(t *testing.T, cluster *coordtest.Cluster) {
+			ctx := t.Context()
+			s := ok(linkTo(t, cluster, 0, fourMbit).Session(ctx, coord.TTL(ttl)))(t)
+			held := ok(lock.New(s, "x").Lock(ctx))(t).Context()
+			time.Sleep(time.Second)
+			for range 1000 {
+				go func() {
+					for held.Err() == nil {
+						s.Get(held, "/bulk/0")
+					}
+				}()
+			}
+
+			time.Sleep(after)
+			if err := lock.Break(ctx, cluster.Client(t), "x", 0, "ann"); err != nil {
+				t.Fatal(err)
+			}
+			for broken := time.Now(); held.Err() == nil; time.Sleep(100 * time.Millisecond) {
+				if s.ValidUntil().After(broken.Add(ttl)) && held.Err() == nil {
+					t.Fatalf("a keep-alive after the break at %v is confirmed, and the holder still works", after)
+				}
+			}
+		})
+	}
 }

@@ -110,6 +110,11 @@ func (c *conn) sendQueue(q *queue, last bool) error {
 	if c.out.isCongested() {
 		c.noteLosses()
 	}
+	if !last {
+		if err := c.newsFirst(q); err != nil {
+			return err
+		}
+	}
 	for len(q.answers) > 0 {
 		r := q.answers[0]
 		q.answers = q.answers[1:]

@@ -2,6 +2,7 @@ package ws
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
@@ -69,6 +70,26 @@ func (c *conn) wrote(began time.Duration) {
 
 func (b *batch) isCongested() bool { return b.waited >= congestedAfter }
 
+// newsFirst keeps a pong from reaching a holder long before the news of an earlier loss. The small
+// responses of one queue can take seconds, and would otherwise come between the two.
+func (c *conn) newsFirst(q *queue) error {
+	if len(q.losses) > 0 { // these must follow the responses, among which their grant may be
+		isPong := func(r *request) bool { _, is := r.frame.(*frame.Pong); return is }
+		pongs := slices.DeleteFunc(slices.Clone(q.answers), func(r *request) bool { return !isPong(r) })
+		q.answers = append(slices.DeleteFunc(q.answers, isPong), pongs...)
+	}
+
+	// The Go client's recipes watch without data. A second turn in this queue does no harm.
+	for _, w := range q.ready {
+		if c.out.isCongested() && !w.data && !w.postponed && w.await == nil && w.state == nil {
+			if err := c.deliver(w); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // postponeAnswer moves r to the backlog if it belongs there, and reports whether it has.
 func (c *conn) postponeAnswer(r *request) bool {
 	if !c.out.isCongested() {
@@ -78,6 +99,9 @@ func (c *conn) postponeAnswer(r *request) bool {
 		return true
 	}
 	if !c.isBulk(r) {
+		if _, ok := r.frame.(*frame.Read); ok {
+			c.refresh(r) // see newsFirst
+		}
 		return false
 	}
 
