@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/coord-kv/coord/internal/base/wakeup"
 )
 
 // Client reads, writes and watches nodes without a session. It is safe for concurrent use. One Client is enough for a
@@ -57,12 +59,18 @@ func Dial(ctx context.Context, opts ...Option) (*Client, error) {
 
 // Close closes the connections of the Client and its sessions, and returns when their goroutines have ended. Sessions
 // that are still open expire after their timeout; Shutdown ends them at once. Waiting calls return ErrClosed.
+// A Session.Close that is waiting for functions gets up to 4 s to finish.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	sessions := c.sessions
 	c.sessions, c.closed = nil, true
 	c.mu.Unlock()
+
+	limit := time.Now().Add(stopTime + time.Second)
 	for _, s := range sessions {
+		if s.e.work.Err() != nil { // its Close is about to free the grants
+			_ = wakeup.Sleep(s.e.life, time.Until(limit))
+		}
 		s.e.close()
 	}
 	c.e.close()

@@ -33,7 +33,7 @@ func (c conn) Session() op.SessionID {
 	return c.t.e.session
 }
 
-func (c conn) Context() context.Context { return c.t.e.life }
+func (c conn) Context() context.Context { return c.t.e.work }
 
 func (c conn) Log() *slog.Logger { return c.t.e.cfg.log }
 

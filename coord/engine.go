@@ -30,6 +30,11 @@ type engine struct {
 	end  context.CancelCauseFunc
 	done chan struct{} // closed when the engine's goroutines have ended
 
+	// work is the context that the program and its recipes see. It ends with life, or earlier if
+	// Session.Close lets functions stop before it ends the session.
+	work     context.Context
+	stopWork context.CancelCauseFunc
+
 	wake  chan struct{} // signals that there may be something to send; has a buffer of one
 	heard atomic.Int64  // when the member last sent anything, in nanoseconds since born
 	born  time.Time
@@ -71,8 +76,6 @@ type engine struct {
 	expiry  *time.Timer
 	polled  bool // the log says that a watch was refused
 
-	leftOpen atomic.Bool // Close ends the engine first, and the session after its work has stopped
-
 	enduring chan struct{} // wakes Endure at and after the session's deadline; nil unless that runs
 	onGap    func(error)   // of the session's Keeper; may be nil. Only the goroutine of Keeper.Run uses it
 }
@@ -94,6 +97,7 @@ func newEngine(values context.Context, cfg *config, open *frame.Open) *engine {
 		wake: make(chan struct{}, 1), states: make(chan State, 1), p: newPipeline(open != nil), phase: Suspended,
 		behind: errNotConnected,
 	}
+	e.work, e.stopWork = context.WithCancelCause(life)
 	if cfg.asleep != nil {
 		e.slept = cfg.asleep()
 	}

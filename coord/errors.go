@@ -70,8 +70,8 @@ func (e *interrupted) Unwrap() []error { return []error{e.what, e.why} }
 // interrupt returns the error of a call that stopped waiting because of why. unknown means that the request may have
 // taken effect. trouble is the last connection error, or nil.
 //
-// If why comes from the caller's context, the engine must not be locked: the loss of a lock reads
-// its reason when it is formatted.
+// If why comes from the caller's context, the engine must not be locked: the text of a lost lock
+// waits for a read.
 func interrupt(path string, unknown bool, why, trouble error) error {
 	e := &Error{Code: op.Timeout, Path: path, Detail: fmt.Sprintf("not done: %v", why)}
 	if unknown {

@@ -122,14 +122,16 @@ func use(ctx context.Context, s *Session, work func(context.Context, *Session, f
 	defer cancel(nil)
 	defer context.AfterFunc(s.Context(), func() { cancel(context.Cause(s.Context())) })()
 	err = work(within, s, ready)
-	state := s.State()
+	s.e.mu.Lock() // calls fail a moment before the context ends
+	ended := context.Cause(s.Context())
+	s.e.mu.Unlock()
 	switch {
-	case state.Phase != Lost:
+	case ended == nil:
 		return errors.Is(err, ErrSessionExpired) || errors.Is(err, ErrClusterChanged), err
-	case state.Err == ErrClosed && err != nil: // the reason why work has closed it
+	case ended == ErrClosed && err != nil: // the reason why work has closed it
 		return true, err
 	}
-	return true, state.Err
+	return true, ended
 }
 
 func codeOf(err error) op.Code {

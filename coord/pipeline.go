@@ -34,8 +34,9 @@ type pipeline struct {
 
 	free  [lanes][]*call   // other requests, to be sent
 	bye   *call            // ends the session, after all other requests are answered; none is added after it
-	mute  bool             // bye is answered here, and the cluster keeps the session; see Session.Close
 	calls map[uint64]*call // all requests sent on this connection and not answered, by ID
+
+	beforeBye func() // while it is set, it is called in place of sending bye
 
 	subs    map[uint64]*subscription // active or requested on this connection, by ID
 	waiting []*subscription          // to be requested
@@ -199,11 +200,11 @@ func (p *pipeline) take(b []byte, bytes int) []byte {
 	}
 	// Last, because the end of the session would fail the requests that are still open.
 	if p.bye != nil && p.bye.id == 0 && len(p.ordered)+p.queued()+len(p.calls) == 0 {
-		p.bye.id = p.id()
-		if p.mute {
-			p.bye.finish(answer{})
+		if p.beforeBye != nil {
+			p.beforeBye()
 			return b
 		}
+		p.bye.id = p.id()
 		p.calls[p.bye.id] = p.bye
 		b = frame.Append(b, &frame.Bye{ID: p.bye.id})
 	}

@@ -58,14 +58,14 @@ func (s *Session) TTL() time.Duration {
 // is the reason, such as ErrClosed or an *Error that matches ErrSessionExpired. Use this context for all work that needs the
 // session, such as work under a lock.
 //
-// While the session has a lock, term, run, item or place in a barrier, the context ends a sixth of
-// the timeout before ValidUntil, but at most 3 s. The work has that time to stop.
+// While the session has a lock, term, run or item, or runs the Do of a double barrier, the context
+// ends a sixth of the timeout before ValidUntil, but at most 3 s. The work has that time to stop.
 //
 // The context can end too late. If a process is suspended and continues after the session has expired, it can run for a moment
 // before the context ends. After the machine has slept, this can take up to a fifth of the timeout on Linux and macOS, and up
 // to the whole timeout on other systems. The context alone therefore can't protect a resource from two lock holders. Use Fenced
 // writes for that.
-func (s *Session) Context() context.Context { return s.e.life }
+func (s *Session) Context() context.Context { return s.e.work }
 
 // ValidUntil returns the time before which the session can't expire, even if no more keep-alives arrive. The time has a
 // monotonic clock reading, so time.Until and comparisons with time.Now don't depend on the wall clock.
@@ -90,7 +90,7 @@ func (s *Session) States() <-chan State { return s.e.states }
 // Close waits until earlier requests have been answered, and then ends the session, which deletes its ephemeral nodes. If
 // there is no response half a second after ctx has ended, Close returns an error.
 //
-// If a recipe's Do, Run or Keep is calling a function, Close first ends that function's context,
+// If a recipe's Do, Run or Keep is calling a function, Close first ends the session's Context,
 // and waits up to 3 s for it to return, also after ctx has ended. Stop other work yourself first.
 //
 // Close a Lost session too: the cluster may still have it. Close waits up to 2 s for its end, and returns nil.
@@ -105,36 +105,26 @@ func (s *Session) Close(ctx context.Context) error {
 	late, cancel := background.Graced(ctx)
 	defer cancel()
 	_ = background.Wait(late, s.Conn()) // if ctx has ended, closeSession reports it
-	err := s.e.closeSession(late, awaitWork != nil)
-	s.e.close()
 
-	// The functions stop because the session has ended for them. If only their contexts ended, a
-	// job that was cut short could still be acknowledged.
-	if awaitWork != nil && !awaitWork(stopTime) {
-		s.e.cfg.log.Warn("closing a session although a function still runs under one of its grants", "session", s.ID())
+	if awaitWork != nil {
+		s.e.endWork(late)
+		if !awaitWork(stopTime) {
+			s.e.cfg.log.Warn("closing a session although a function still runs under one of its grants", "session", s.ID())
+		}
+		late, cancel = background.Graced(ctx) // the cluster gets its own time
+		defer cancel()
 	}
 
-	switch {
-	case err != nil:
+	err := s.e.closeSession(late)
+	s.e.close()
+	if err != nil {
 		(*s.sendOff)()
-	case s.e.gaveUp():
-		_ = s.awaitFarewell(ctx, farewellTime) // the session has often expired already
-	case s.e.leftOpen.Load() && context.Cause(s.e.life) == ErrClosed:
-		err = s.awaitFarewell(ctx, time.Until(s.ValidUntil()))
+	} else if s.e.gaveUp() {
+		select {
+		case <-(*s.sendOff)():
+		case <-time.After(farewellTime):
+		case <-late.Done():
+		}
 	}
 	return err
-}
-
-// awaitFarewell ends the session on a new connection. It returns an error only if ctx ends first.
-func (s *Session) awaitFarewell(ctx context.Context, limit time.Duration) error {
-	ctx, cancel := background.Graced(ctx)
-	defer cancel()
-
-	select {
-	case <-(*s.sendOff)():
-	case <-time.After(limit):
-	case <-ctx.Done():
-		return interrupt("", true, context.Cause(ctx), nil)
-	}
-	return nil
 }

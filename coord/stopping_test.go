@@ -3,7 +3,9 @@ package coord_test
 import (
 	"context"
 	"errors"
+	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -169,4 +171,47 @@ func TestLossComesBeforeConfirmation(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A grant that arrives during Close starts no function, because nothing would wait for that.
+func TestGrantDuringClose(t *testing.T) {
+	slowBubble(t, 0, 0, func(t *testing.T, cluster *coordtest.Cluster) {
+		ctx := t.Context()
+		s := ok(linkTo(t, cluster, 0, fourMbit).Session(ctx))(t)
+		time.AfterFunc(time.Microsecond, func() { s.Close(ctx) })
+
+		err := lock.New(s, "x").Do(ctx, func(context.Context, coord.Token) error {
+			t.Error("the function has begun")
+			return nil
+		})
+		if !errors.Is(err, coord.ErrClosed) {
+			t.Errorf("Do = %v, want ErrClosed", err)
+		}
+	})
+}
+
+// Shutdown frees a lock on its old connection, also if the program closes the client meanwhile.
+func TestCloseDuringShutdown(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, cluster *coordtest.Cluster) {
+		ctx := t.Context()
+		var refuse atomic.Bool
+		c := cluster.Client(t, coord.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if refuse.Load() {
+				return nil, net.ErrClosed
+			}
+			return cluster.Dialer()(ctx, network, addr)
+		}))
+		s := ok(c.Session(ctx))(t)
+		refuse.Store(true)
+
+		go lock.New(s, "x").Do(ctx, func(held context.Context, _ coord.Token) error {
+			go c.Shutdown(held)
+			<-held.Done()
+			time.Sleep(2 * time.Second)
+			return nil
+		})
+		<-s.Context().Done()
+		c.Close()
+		ok(lock.New(ok(cluster.Client(t).Session(ctx))(t), "x").TryLock(ctx))(t)
+	})
 }

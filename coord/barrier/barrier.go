@@ -192,6 +192,11 @@ func (d *Double) Do(ctx context.Context, f func(context.Context) error) (err err
 			err = errors.Join(err, fmt.Errorf("couldn't wait until the others have left: %w", left))
 		}
 	}()
-	defer background.CountFunction(d.s.Conn())()
+
+	ended, err := background.CountFunction(d.s.Conn())
+	if err != nil {
+		return err
+	}
+	defer ended()
 	return f(within)
 }

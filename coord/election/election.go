@@ -198,7 +198,12 @@ func (t *Term) lead(ctx context.Context, s *coord.Session, f func(context.Contex
 	within, cancel := t.hold.Within(ctx)
 	defer cancel()
 	defer func() { how, err = t.finish(ctx, err) }()
-	defer background.CountFunction(s.Conn())()
+
+	ended, err := background.CountFunction(s.Conn())
+	if err != nil {
+		return interrupted, err
+	}
+	defer ended()
 
 	return returned, f(within, t)
 }

@@ -196,7 +196,12 @@ func (m *Mutex) Do(ctx context.Context, f func(ctx context.Context, token coord.
 			err = errors.Join(err, fmt.Errorf("the lock was lost: %w", lost))
 		}
 	}()
-	defer background.CountFunction(m.s.Conn())()
+
+	ended, err := background.CountFunction(m.s.Conn())
+	if err != nil {
+		return err
+	}
+	defer ended()
 	return f(within, h.Token())
 }
 

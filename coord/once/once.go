@@ -176,7 +176,11 @@ func (o *Once) Do(ctx context.Context, f func(context.Context) error) (err error
 		err = errors.Join(err, run.end(ctx, status, failed))
 	}()
 
-	defer background.CountFunction(o.s.Conn())()
+	ended, err := background.CountFunction(o.s.Conn())
+	if err != nil {
+		return err
+	}
+	defer ended()
 	if err := f(within); err != nil {
 		status, failed = err.Error(), true
 		stopped = within.Err() != nil

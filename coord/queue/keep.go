@@ -117,7 +117,10 @@ func (w *worker) process(x *Item, slot *queue.Slot) error {
 	late, stop := background.After(held, jobGrace)
 	defer stop()
 	result := make(chan error, 1)
-	ended := background.CountFunction(x.q.via.Conn())
+	ended, err := background.CountFunction(x.q.via.Conn())
+	if err != nil {
+		return err
+	}
 	go w.run(x, result)
 	var failure error
 	stopping := false
@@ -137,7 +140,7 @@ func (w *worker) process(x *Item, slot *queue.Slot) error {
 	if x.settled() {
 		return nil
 	}
-	err := x.finish(w.jobs, failure, stopping)
+	err = x.finish(w.jobs, failure, stopping)
 	switch {
 	case err != nil:
 		log.Warn("couldn't acknowledge or return an item, which may be processed again", "error", err)

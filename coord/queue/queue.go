@@ -210,7 +210,12 @@ func (q *Queue) Do(ctx context.Context, f func(ctx context.Context, item *Item) 
 			err = errors.Join(err, x.finish(ctx, failure, errors.Is(ctx.Err(), context.Canceled)))
 		}
 	}()
-	defer background.CountFunction(q.via.Conn())()
+
+	ended, err := background.CountFunction(q.via.Conn())
+	if err != nil {
+		return err
+	}
+	defer ended()
 	failure = f(within, x)
 	return failure
 }

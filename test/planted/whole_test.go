@@ -28,7 +28,7 @@ func init() {
 			{"api/headers.go", `if len(c.r.Header["Idempotency-Key"]) == 0 || !c.route.spec.Headers.HasKey() {`, `if s == "" || c.route.spec.Headers.HasKey() {`},
 		}, whole + "rare/lost-responses"},
 		{"whole-loss-unnoticed", "the context of a lock goes on when the lock is broken", []edit{
-			{"coord/internal/hold/hold.go", `h.end(why)`, ``},
+			{"coord/internal/hold/hold.go", `h.end(lock.ExplainAside(lost(h.ctx)))`, `lost(h.ctx)`},
 		}, whole + "limit/watches"},
 		{"whole-relies-too-long", "the Go client relies on its session for longer than its timeout", []edit{
 			{"coord/deadline.go", `at.Add(l.ttl - l.ttl/driftShare)`, `at.Add(l.ttl + l.ttl/4)`},

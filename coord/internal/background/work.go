@@ -17,7 +17,7 @@ type Work struct {
 	mu        sync.Mutex
 	functions int             // that a recipe has called under a grant
 	idle      chan struct{}   // closed when the last of them has returned
-	closed    <-chan struct{} // closed when the Close that has stopped them returns; may be nil
+	closed    <-chan struct{} // closed when the session's Close returns; nil before it is called
 }
 
 type workKey struct{}
@@ -35,17 +35,23 @@ func CountGrant(held context.Context) {
 // HasGrants reports whether the program may be working under a grant.
 func (w *Work) HasGrants() bool { return w.grants.Load() > 0 }
 
-// CountFunction counts a function that runs under a grant, until returned is called.
-func CountFunction(c recipe.Conn) (returned func()) {
+// CountFunction counts a function that runs under a grant, until returned is called. After an error,
+// the function must not begin: the session was closed while its grant was on the way.
+func CountFunction(c recipe.Conn) (returned func(), _ error) {
 	w := WorkOf(c.Context())
 	w.mu.Lock()
+	if w.closed != nil {
+		w.mu.Unlock()
+		<-c.Context().Done() // or the caller would record a failed job
+		return nil, context.Cause(c.Context())
+	}
 	defer w.mu.Unlock()
 
 	w.functions++
 	if w.functions == 1 {
 		w.idle = make(chan struct{})
 	}
-	return w.returned
+	return w.returned, nil
 }
 
 // returned lets the last function wait for a Close in progress. Otherwise its caller could end the
@@ -69,11 +75,12 @@ func (w *Work) returned() {
 func (w *Work) Closing(closed <-chan struct{}) (await func(limit time.Duration) bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
+	w.closed = closed
 	if w.functions == 0 {
 		return nil
 	}
 
-	w.closed = closed
 	idle := w.idle
 	return func(limit time.Duration) bool {
 		select {

@@ -26,13 +26,7 @@ type Hold struct {
 func Begin(s *coord.Session, lost func(context.Context) error) *Hold {
 	h := &Hold{s: s}
 	h.ctx, h.end = context.WithCancelCause(s.Context())
-	h.ended.Go(func() {
-		why := lost(h.ctx)
-		h.end(why)
-		if errors.Is(why, &op.Error{Code: op.NotHolder}) {
-			go lock.Explained(why) // later, the session or the reason may be gone
-		}
-	})
+	h.ended.Go(func() { h.end(lock.ExplainAside(lost(h.ctx))) })
 	return h
 }
 

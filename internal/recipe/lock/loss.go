@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/locknode"
@@ -42,25 +43,39 @@ func Explained(err error) error {
 	return err
 }
 
+// ExplainAside starts to read the reason of an error of Lost, and returns an error that only waits
+// for that read. The wait has its own limit, because a program may hold any mutex while it logs.
+func ExplainAside(err error) error {
+	e, ok := err.(*loss)
+	if !ok {
+		return err
+	}
+
+	reading, done := context.WithTimeout(context.Background(), reasonTime+reasonTime/10)
+	go func() {
+		defer done()
+		e.explained()
+	}()
+	return &loss{e.bare, func() *op.Error {
+		<-reading.Done()
+		if reading.Err() == context.DeadlineExceeded {
+			return e.bare
+		}
+		return e.explained()
+	}}
+}
+
 // newLoss returns a loss whose detail describe reads. cause may be nil.
 func (l *waitQueue) newLoss(cause error, describe func(context.Context) string) error {
 	with := func(detail string) *op.Error {
 		return (&op.Error{Code: op.NotHolder, Outcome: op.Decided, Path: l.dir, Detail: detail}).WithCause(cause)
 	}
 
-	// With sync.OnceValue, a second caller would stop the virtual time of testing/synctest.
-	result := make(chan *op.Error, 1)
-	result <- nil
-	return &loss{with(""), func() *op.Error {
-		err := <-result
-		if err == nil {
-			ctx, cancel := context.WithTimeout(l.conn.Context(), reasonTime)
-			defer cancel()
-			err = with(describe(ctx))
-		}
-		result <- err
-		return err
-	}}
+	return &loss{with(""), sync.OnceValue(func() *op.Error {
+		ctx, cancel := context.WithTimeout(l.conn.Context(), reasonTime)
+		defer cancel()
+		return with(describe(ctx))
+	})}
 }
 
 // aside returns the context for reads without which the recipe can do.
