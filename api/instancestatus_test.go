@@ -31,7 +31,9 @@ func TestPassingFromOperator(t *testing.T) {
 		request string
 	}
 	report := func(health string) step { return step{true, "PATCH /v1/services/x/instances/i {" + health + "}"} }
-	register := func(health string) step { return step{true, instance + ` {"address":"10.0.0.1","port":1,` + health + "}"} }
+	register := func(health string) step {
+		return step{true, instance + ` {"address":"10.0.0.1","port":1,` + health + "}"}
+	}
 	disable, enable := step{request: setCritical}, step{request: setPassing}
 	const (
 		passing  = `"status":"passing"`
@@ -51,6 +53,7 @@ func TestPassingFromOperator(t *testing.T) {
 
 		// In 0.7, the status of a registration stays.
 		{"0.6, 0.8: smoke test", critical, nil, "passing"},
+		{"0.6, 0.8: registered again", critical, []step{register(critical), register(critical + `,"tags":["a"]`)}, "passing"},
 		{"0.6, 0.8: smoke test with a reason", critical + reason, nil, "passing"},
 
 		// In 0.6, passing replaces a report.
@@ -63,7 +66,8 @@ func TestPassingFromOperator(t *testing.T) {
 		{"0.7: warning after a smoke test", critical, []step{enable, report(warning)}, "warning"},
 		{"0.7: report of the first status", critical, []step{report(critical)}, "critical"},
 		{"0.7: report by a registration", passing, []step{register(critical)}, "critical"},
-		{"0.7: the same registration again", critical, []step{register(critical)}, "critical"},
+		{"0.7: registration after a report", critical, []step{report(critical), register(critical)}, "critical"},
+		{"0.7: report after a registration", critical, []step{register(critical), report(critical)}, "critical"},
 	} {
 		inOutage(t, test.name, func(o *outage) {
 			s := o.session()

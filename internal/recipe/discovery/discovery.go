@@ -55,6 +55,7 @@ func (r *Registry) Register(ctx context.Context, x Instance, replace bool) (Inst
 		y, err := r.overridden(ctx, x)
 		was, _ := decode(old.Data)
 		y.replaced = was.Replaced
+		y.unreported = (was.Unreported || old.Stat.Version == 0) && x.Status != Passing && x.health() == health{was.Status, was.Reason}
 		return y.data(y.sinceIn(old)), err
 	})
 	if errors.Is(err, errNotMine) || errors.Is(err, &op.Error{Code: op.NoNode}) {
@@ -151,6 +152,7 @@ func (r *Registry) setStatus(ctx context.Context, service, id string, s Status, 
 		} else {
 			x, more, err = r.override(ctx, x, health{s, reason})
 		}
+		x.unreported = false
 		data = x.data(x.sinceIn(old))
 		unchanged := op.Cond{Version: old.Stat.Version, Mzxid: old.Stat.Mzxid}
 		return append([]op.Op{&op.Set{Path: op.Join(op.Join(Dir, service), id), Data: data, If: unchanged}}, more...), err

@@ -60,7 +60,8 @@ type Instance struct {
 	created, revision op.Zxid // czxid and mzxid of its node
 	own               health  // what the instance has reported; zero unless it has had an override since
 
-	replaced []op.SessionID // see predecessors
+	replaced   []op.SessionID // see predecessors
+	unreported bool           // the node has changed, but only by registrations with its first status and reason
 }
 
 // Created reports whether Register has created the instance, and not only changed it.
@@ -96,7 +97,8 @@ type record struct {
 	Since   op.Time           `json:"since,omitzero"`
 	Own     health            `json:"own,omitzero"`
 
-	Replaced []op.SessionID `json:"replaced,omitempty"`
+	Replaced   []op.SessionID `json:"replaced,omitempty"`
+	Unreported bool           `json:"unreported,omitempty"`
 }
 
 // instance decodes a member of a service's group. If it isn't an instance, the error is bad_request.
@@ -111,7 +113,7 @@ func instance(service string, m group.Member) (Instance, error) {
 	return Instance{
 		Service: service, ID: m.ID, Address: r.Address, Port: r.Port, Tags: r.Tags, Meta: r.Meta, Status: r.Status,
 		Reason: r.Reason, Since: r.Since, Registered: m.Stat.Ctime, Session: m.Stat.EphemeralOwner,
-		created: m.Stat.Czxid, revision: m.Stat.Mzxid, own: r.Own, replaced: r.Replaced,
+		created: m.Stat.Czxid, revision: m.Stat.Mzxid, own: r.Own, replaced: r.Replaced, unreported: r.Unreported,
 	}, nil
 }
 
@@ -136,7 +138,7 @@ func (x *Instance) sinceIn(old group.Member) op.Time {
 }
 
 func (x *Instance) data(since op.Time) []byte {
-	b, err := json.Marshal(record{x.Address, x.Port, x.Tags, x.Meta, x.Status, x.Reason, since, x.own, x.replaced})
+	b, err := json.Marshal(record{x.Address, x.Port, x.Tags, x.Meta, x.Status, x.Reason, since, x.own, x.replaced, x.unreported})
 	if err != nil {
 		panic(fmt.Sprintf("registry: couldn't encode an instance: %v", err)) // these types can always be encoded
 	}

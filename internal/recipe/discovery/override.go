@@ -91,7 +91,7 @@ func (r *Registry) override(ctx context.Context, x Instance, set health) (Instan
 			x.own = own // so that a repetition of this request changes nothing
 		}
 		return x, []op.Op{&op.Delete{Path: path, If: op.Always}}, nil
-	case own.Status != Passing && (x.own.Status != "" || !x.Created()):
+	case own.Status != Passing && (x.own.Status != "" || !(x.Created() || x.unreported)):
 		// A check that goes on failing isn't reported again, so the instance would look healthy for
 		// ever.
 		return x, nil, nil
