@@ -98,6 +98,14 @@ func TestNextLockOfScript(t *testing.T) {
 			s.loseSession()
 			s.failToRelease(a, "--token", "1")
 		}},
+		{name: "0.6: shared after a lost exclusive lock", again: []string{"--shared"}, refusal: "was lost", before: func(s lockScript, a, _ string) {
+			s.acquire(a)
+			s.loseSession()
+		}},
+		{name: "0.7: loop that lets its shared lock expire", again: []string{"--shared"}, before: func(s lockScript, a, _ string) {
+			s.acquire(a, "--shared")
+			s.loseSession()
+		}},
 		{name: "0.7: late release", before: func(s lockScript, a, b string) {
 			token := s.acquire(a, "--limit", "2")
 			s.acquire(b)

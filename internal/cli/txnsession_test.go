@@ -4,7 +4,12 @@ import (
 	"bytes"
 	"context"
 	"encoding/base64"
+	"io"
 	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"strings"
 	"testing"
@@ -90,9 +95,9 @@ func (d *drill) wrap(c *coord.Client) *coord.Session {
 	d.check(os.WriteFile("secret", []byte(base64.RawURLEncoding.EncodeToString(s.Secret())+"\n"), 0o600))
 
 	d.Setenv("COORD_SESSION", s.ID())
-	d.Setenv("COORD_SESSION_SECRET", "")
 	d.Setenv("COORD_SESSION_SECRET_FILE", "secret")
 	d.Setenv("COORD_OUTER_SESSIONS", "")
+	d.Setenv("COORD_GRANTS", command.FormatGrants([]command.Grants{{Session: s.ID()}}))
 	return s
 }
 
@@ -165,7 +170,9 @@ func TestTxnKeyKeepsGuard(t *testing.T) {
 
 			for _, flags := range [][]string{nil, {outer}} {
 				hold(d, d.wrap(c))
-				d.shows(d.invoice(end, flags...), "stale_token")
+				if r := d.invoice(end, flags...); !strings.Contains(r.err, "stale_token") {
+					d.shows(r, "session_expired")
+				}
 				d.expectDeleted("/invoices")
 			}
 
@@ -175,9 +182,7 @@ func TestTxnKeyKeepsGuard(t *testing.T) {
 					d.shows(d.invoice(func() {}, "--fence=outer=1"), "stale_token")
 				}
 				d.shows(d.invoice(func() {}), "/invoices/0000000000")
-				if got := d.must("coord sessions show"); strings.Contains(got, "/history") {
-					d.Errorf("the session after the transaction:\n%s\nwant no node in /history", got)
-				}
+				d.expectDeleted("/history/groups")
 				end()
 			}
 		})
@@ -185,15 +190,149 @@ func TestTxnKeyKeepsGuard(t *testing.T) {
 
 	withClient(t, "leader that stops for a transfer", func(d *drill, c *coord.Client) {
 		next := d.wrap(c)
-		d.check(errOf(election.New(d.wrap(c), "x").Campaign(d.Context())))
+		s := d.wrap(c)
+		term, err := election.New(s, "x").Campaign(d.Context())
+		d.check(err)
+		locks := []command.ScriptLock{{Name: term.Token().Dir, Token: command.Decimal(term.Token().Zxid), Term: true}}
+		d.Setenv("COORD_GRANTS", command.FormatGrants([]command.Grants{{Session: s.ID(), Locks: locks}}))
 		go election.New(next, "x", election.Candidate("next")).Campaign(d.Context())
 		d.until("the transfer begins", func() bool { return d.shell("coord elections transfer x --to next").code == 0 })
 
 		d.shows(d.invoice(func() {}), "/invoices/0000000000")
 	})
-	withClient(t, "nothing held", func(d *drill, c *coord.Client) {
-		s := d.wrap(c)
-		d.shows(d.invoice(func() {}), "holds nothing\n--session")
-		d.shows(d.invoice(func() {}, "--session", s.ID()), "/invoices/0000000000")
+}
+
+func TestTxnFencesOfProcess(t *testing.T) {
+	const done = "/invoices/0000000000"
+	withClient(t, "lock of a parallel job", func(d *drill, c *coord.Client) {
+		d.wrap(c)
+		d.must("coord locks acquire other")
+		d.shows(d.invoice(func() { d.shell("coord locks release other") }), done)
 	})
+	withClient(t, "all released", func(d *drill, c *coord.Client) {
+		d.wrap(c)
+		d.eval("coord locks acquire x -o raw")
+		d.must("coord locks release x")
+		d.shows(d.invoice(func() {}), done)
+	})
+	withClient(t, "member with the name of a lock node", func(d *drill, c *coord.Client) {
+		_, err := membership.Join(d.Context(), d.wrap(c), "g", "block-0000000001")
+		d.check(err)
+		d.must("coord set -p /history/groups/g mine")
+		d.shows(d.invoice(func() {}), done)
+		d.shows(d.shell("coord get /history/groups/g"), "mine")
+	})
+	withClient(t, "exported secret", func(d *drill, c *coord.Client) {
+		d.Setenv("COORD_SESSION_SECRET", command.SessionSecret(d.wrap(c).ID()))
+		d.check(os.WriteFile("txn.json", []byte(`{"ops":[{"op":"create","path":"/a"},{"op":"create","path":"/b","kind":"ephemeral"}]}`), 0o600))
+		d.shows(d.shell("coord txn -f txn.json --idempotency-key k"), "/b\nonly in this run")
+	})
+	withClient(t, "inherited secret", func(d *drill, c *coord.Client) {
+		d.eval("coord locks acquire s -o raw")
+		d.wrap(c)
+		d.must("coord sessions keepalive")
+		d.must("coord sessions keepalive " + os.Getenv("COORD_LOCK_SESSION"))
+	})
+	withClient(t, "one of two broken", func(d *drill, c *coord.Client) {
+		for _, name := range []string{"script", "/history/wrapped"} {
+			d.eval("coord locks acquire -o raw " + name)
+			d.eval("coord locks acquire -o raw --shared second")
+			d.must("coord locks break -y " + name)
+			d.shows(d.invoice(func() {}), "stale_token")
+
+			d.eval("coord locks acquire -o raw " + name)
+			d.shows(d.invoice(func() {}, "--idempotency-key", name), "create /invoices/")
+			d.wrap(c)
+		}
+	})
+
+	for name, outer := range map[string]struct{ endpoints, file, want string }{
+		"outer lock lost":               {"", "secret", "stale_token"},
+		"outer command ended":           {"", "gone", done},
+		"outer lock in another cluster": {"other", "secret", done},
+	} {
+		withClient(t, name, func(d *drill, c *coord.Client) {
+			d.Setenv("COORD_GRANTS", command.FormatGrants([]command.Grants{
+				{Session: "s-99", Endpoints: outer.endpoints, SecretFile: outer.file, Locks: []command.ScriptLock{{Name: "x", Token: "1"}}},
+				{Session: d.wrap(c).ID()},
+			}))
+			d.shows(d.invoice(func() {}), outer.want)
+		})
+	}
+}
+
+func TestKeyWithOtherFences(t *testing.T) {
+	withClient(t, "counter and failure", func(d *drill, c *coord.Client) {
+		d.eval("coord locks acquire x -o raw")
+		d.Setenv("COORD_SESSION", "")
+		d.must("coord create /v")
+		d.must("coord set -p /latches/l 1")
+		d.check(os.WriteFile("txn.json", []byte(`{"ops":[{"op":"get","path":"/v"},{"op":"create","path":"/v"}]}`), 0o600))
+
+		one := os.ExpandEnv("x=$COORD_FENCING_TOKEN")
+		for _, fence := range []string{one, one + "," + one, ""} {
+			header := command.WriteOptions{Key: "add", Fence: fence}.Header()
+			answer, err := c.Do(d.Context(), &coord.Request{Method: "POST", Path: "/v1/counters/c", Query: url.Values{"add": {"5"}}, Header: header})
+			d.check(err)
+			d.shows(result{out: string(answer.Body)}, `"value":…5`)
+
+			header.Set("Idempotency-Key", "count")
+			answer, err = c.Do(d.Context(), &coord.Request{Method: "POST", Path: "/v1/latches/l", Header: header})
+			d.check(err)
+			d.shows(result{out: string(answer.Body)}, `"count":1,"left":0`)
+
+			if fence != "" {
+				fence = " --fence " + fence
+			}
+			d.shows(d.shell("coord txn -f txn.json --idempotency-key k"+fence), "ops[1]")
+		}
+	})
+}
+
+// TestTxnAtOlderMember has a proxy that makes a member refuse a guard and drop a result.
+func TestTxnAtOlderMember(t *testing.T) {
+	member := strings.TrimPrefix(startMember(t), "http://")
+	proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		r.SetURL(&url.URL{Scheme: "http", Host: member})
+		if strings.HasSuffix(r.In.Header.Get("Coord-Session"), ";guard") {
+			r.Out.Header.Set("Coord-Session", "unknown")
+		}
+		if r.In.Method == http.MethodPost && r.In.URL.Path == "/v1/txn" {
+			r.Out.Body, r.Out.ContentLength = io.NopCloser(strings.NewReader(`{"checks":[{"path":"/"}]}`)), -1
+		}
+	}})
+	defer proxy.Close()
+	t.Setenv("COORD_ENDPOINTS", proxy.URL)
+	t.Setenv("COORD_TIMEOUT", slowest.String())
+	t.Setenv("TMPDIR", t.TempDir())
+
+	s := lockScript{t}
+	s.acquire("a", "--ttl", "1h")
+	s.must("locks", "acquire", "b")
+	s.release("a")
+
+	r := execute(t.Context(), `{"ops":[{"op":"get","path":"/"}]}`, "txn", "--idempotency-key", "k")
+	if r.code != 1 || !strings.Contains(r.err, "upgrade it") || !strings.Contains(r.err, "results are incomplete") {
+		t.Errorf("got\n%s\nwant a note about the guard, and an error about the results", r.show())
+	}
+}
+
+func TestTxnOfAnotherAccount(t *testing.T) {
+	t.Setenv("COORD_ENDPOINTS", startMember(t))
+	t.Setenv("COORD_TIMEOUT", slowest.String())
+	s := lockScript{t}
+	ops, app := s.must("accounts", "add", "ops"), s.must("accounts", "add", "app")
+	t.Setenv("COORD_TOKEN", strings.TrimSpace(ops))
+	s.must("rules", "set", "/", "ops=admin")
+	s.must("rules", "set", "/app", "app=write")
+	s.acquire("x", "--ttl", "1h")
+
+	t.Setenv("COORD_TOKEN", strings.TrimSpace(app))
+	for secret, want := range map[string]bool{os.Getenv("COORD_SESSION_SECRET"): true, "wrong": false} {
+		t.Setenv("COORD_SESSION_SECRET", secret)
+		r := execute(t.Context(), `{"ops":[{"op":"create","path":"/app/v","parents":true}]}`, "txn", "--idempotency-key", "k")
+		if (r.code == 0) != want || (want && !strings.Contains(r.err, "may not read")) {
+			t.Errorf("got\n%s\nwant success with a note: %t", r.show(), want)
+		}
+	}
 }

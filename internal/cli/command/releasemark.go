@@ -1,4 +1,4 @@
-package recipecmd
+package command
 
 import (
 	"crypto/sha256"
@@ -22,22 +22,25 @@ const (
 	maxMarks   = 2000
 )
 
-func markDirectory() string {
+// MarkDirectory returns the directory of the release marks.
+func MarkDirectory() string {
 	return filepath.Join(os.TempDir(), fmt.Sprint("coord-locks-", os.Getuid()))
 }
 
 func markPath(secret, token string) string {
 	sum := sha256.Sum256([]byte(token + " " + secret))
-	return filepath.Join(markDirectory(), fmt.Sprintf("%.16x%s", sum, markSuffix))
+	return filepath.Join(MarkDirectory(), fmt.Sprintf("%.16x%s", sum, markSuffix))
 }
 
-func hasReleaseMark(secret, token string) bool {
+// HasReleaseMark reports whether the script is done with a grant.
+func HasReleaseMark(secret, token string) bool {
 	_, err := os.Lstat(markPath(secret, token))
 	return err == nil
 }
 
-func addReleaseMark(secret, token string) error {
-	if err := os.Mkdir(markDirectory(), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+// AddReleaseMark records that the script is done with a grant.
+func AddReleaseMark(secret, token string) error {
+	if err := os.Mkdir(MarkDirectory(), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 
@@ -51,7 +54,7 @@ func addReleaseMark(secret, token string) error {
 // pruneMarks keeps the newer half of the marks if there are too many. Other commands may do the
 // same meanwhile.
 func pruneMarks() error {
-	entries, err := os.ReadDir(markDirectory())
+	entries, err := os.ReadDir(MarkDirectory())
 	if err != nil || len(entries) <= maxMarks {
 		return err
 	}
@@ -65,7 +68,7 @@ func pruneMarks() error {
 	slices.SortFunc(marks, func(a, b fs.FileInfo) int { return a.ModTime().Compare(b.ModTime()) })
 
 	for _, old := range marks[:max(0, len(marks)-maxMarks/2)] {
-		err := os.Remove(filepath.Join(markDirectory(), old.Name()))
+		err := os.Remove(filepath.Join(MarkDirectory(), old.Name()))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

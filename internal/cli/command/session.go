@@ -62,8 +62,12 @@ func SessionID(flag string) string {
 	return os.Getenv("COORD_SESSION")
 }
 
-// SessionSecret returns the secret. Commands such as coord lock give it to their program in a file.
-func SessionSecret() string {
+// SessionSecret returns the secret of SessionID(flag). Commands such as coord lock give it to their
+// program in a file. They leave COORD_SESSION_SECRET, which the program may need for another session.
+func SessionSecret(flag string) string {
+	if _, own := InheritedGrants(SessionID(flag)); own != nil && own.Secret() != "" {
+		return own.Secret()
+	}
 	if s := os.Getenv("COORD_SESSION_SECRET"); s != "" {
 		return s
 	}

@@ -50,7 +50,8 @@ stopped before another client can take its place. The time between the two signa
 Only writes with the fencing token are always safe.
 
 The program's environment has COORD_ENDPOINTS, COORD_SESSION, COORD_SESSION_SECRET_FILE (a file that exists while the
-program runs), COORD_OUTER_SESSIONS (those of the commands under which this one runs), and:
+program runs), COORD_OUTER_SESSIONS (those of the commands under which this one runs), COORD_GRANTS (what fences
+coord txn; its format may change), and:
 `
 
 // WrapFlags are the flags of commands that run a program while they hold something.
@@ -360,6 +361,7 @@ type Hold struct {
 	Env     []string
 
 	// Optional:
+	Locks []ScriptLock                              // that can fence a write
 	Final bool                                      // the grant has had an effect that a second attempt would run into, so it isn't waited for again
 	Stdin io.Reader                                 // for the program (default: that of this command)
 	Drain time.Duration                             // time that the program has after SIGINT or SIGTERM, before it is stopped; 0 forwards them
@@ -398,11 +400,14 @@ func (w *WrapFlags) RunProgram(ctx context.Context, a *Invocation, s *coord.Sess
 			p.Stop(errDrained, w.grace)
 		}
 	}
+	grants, _ := InheritedGrants("")
+	grants = append(grants, Grants{Session: s.ID(), Endpoints: strings.Join(a.Endpoints, ","), Locks: t.Locks})
+
 	began, reserve := time.Now(), min(w.grace, s.TTL()/3)
 	p, err := child.Start(child.Command{
 		Args: args, Stdin: stdin, Stdout: a.IO.Out, Stderr: a.IO.Err, Grace: w.grace, Deadline: s.ValidUntil(), Reserve: reserve,
 		Env: append(t.Env, "COORD_SESSION="+s.ID(), "COORD_OUTER_SESSIONS="+strings.Join(a.OuterSessions(), " "),
-			"COORD_ENDPOINTS="+strings.Join(a.Endpoints, ",")),
+			"COORD_ENDPOINTS="+strings.Join(a.Endpoints, ","), "COORD_GRANTS="+FormatGrants(grants)),
 		Drain: t.Drain, Drained: drained,
 		SecretName: "COORD_SESSION_SECRET_FILE", Secret: []byte(base64.RawURLEncoding.EncodeToString(s.Secret()) + "\n"),
 	})

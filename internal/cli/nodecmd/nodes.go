@@ -248,7 +248,7 @@ alive, so the node is deleted or will be.`,
 			a.Progress("creating %s", args[0])
 			w := o.WriteOptions(a.Cmd)
 			if o.Ephemeral {
-				w.Session, w.Secret = o.session, command.SessionSecret()
+				w.Session, w.Secret = o.session, command.SessionSecret(o.session)
 			}
 			return o.create(ctx, a, args[0], data, w)
 		}),
@@ -286,7 +286,7 @@ func (o *creation) check(c *cobra.Command) error {
 				Why:  "an ephemeral node lives as long as a session, and this command ends at once",
 				Next: "give --hold to keep the node until Ctrl-C, or --session ID and COORD_SESSION_SECRET of coord sessions open",
 			}
-		case command.SessionSecret() == "":
+		case command.SessionSecret(o.session) == "":
 			return command.NoSecret(o.session)
 		}
 	}

@@ -252,7 +252,7 @@ Exit code 3: it has ended. 5: with --hold, it couldn't be kept alive, so it has 
 		Example: "  coord " + f.noun + "s keepalive s-5\n  coord " + f.noun + "s keepalive --hold &",
 		Args:    f.idArgs,
 		RunE: f.g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
-			l := &keptSession{SessionRoutes: f.SessionRoutes, a: a, id: f.id(args), secret: command.SessionSecret()}
+			l := &keptSession{SessionRoutes: f.SessionRoutes, a: a, id: f.id(args), secret: command.SessionSecret(f.id(args))}
 			if l.secret == "" {
 				return command.NoSecret(l.id)
 			}
@@ -295,11 +295,11 @@ func (f *sessionCommands) setTTL() *cobra.Command {
 		RunE: f.g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			ttl, _ := time.ParseDuration(args[0]) // Args has already checked it
 			id := f.id(args[1:])
-			if command.SessionSecret() == "" {
+			if command.SessionSecret(id) == "" {
 				return command.NoSecret(id)
 			}
 			in := spec.SessionTTL{SessionName: spec.SessionName{ID: id}, TTL: ttl}
-			alive, answer, err := coord.Ask(ctx, a.Client, f.Update, &in, command.WriteOptions{Secret: command.SessionSecret()}.Header())
+			alive, answer, err := coord.Ask(ctx, a.Client, f.Update, &in, command.WriteOptions{Secret: command.SessionSecret(id)}.Header())
 			if err != nil {
 				return command.Failed(err, "change the ttl of %s", id)
 			}
@@ -326,7 +326,7 @@ permission to administer the root. Nodes that were created with a ttl then stay 
 		Example: "  coord " + f.noun + "s " + verb + " s-5\n  coord " + f.noun + "s " + verb + " s-5 --kill",
 		Args:    f.idArgs,
 		RunE: f.g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
-			id, secret := f.id(args), command.SessionSecret()
+			id, secret := f.id(args), command.SessionSecret(f.id(args))
 			if kill || a.Cmd.CalledAs() == "kill" {
 				secret = ""
 			} else if secret == "" {

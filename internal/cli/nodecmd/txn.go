@@ -3,8 +3,10 @@ package nodecmd
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +16,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/manual"
+	"github.com/coord-kv/coord/op"
 )
 
 func newTxn(g *command.Globals) *cobra.Command {
@@ -30,9 +33,9 @@ access control lists and quotas.
 
 An idempotency key belongs to the session of the transaction. But coord lock and similar commands open a new session for
 each run. Under them, a transaction with --idempotency-key runs outside of the session, so that the next run finds the
-key. It is fenced by the locks and leadership that the session holds, besides those of --fence, and refused if the session
-holds nothing. Under coord once, a queue, a group or a barrier, it is fenced by a temporary node of the session below
-/history, which takes two more writes.
+key. It fails once the session has ended. Besides --fence, it is fenced by the locks and leadership in its environment:
+those of the commands under which it runs, and those of an evaluated coord locks acquire in its session. A lock that the
+script has released, or that you may not read, doesn't count.
 
 Exit code 4: a check or condition doesn't hold, and there is no "else", or a fence refuses the transaction. 3: a node
 doesn't exist, or the session has ended. In both cases nothing has changed, and the error names the cause.`,
@@ -47,23 +50,15 @@ doesn't exist, or the session has ended. In both cases nothing has changed, and 
 			}
 
 			req := w.WriteOptions(a.Cmd)
-			standIn, err := chooseSession(ctx, a, &req, session, body)
-			if standIn != "" {
-				defer deleteStandIn(ctx, a, standIn)
-			}
-			if err != nil {
+			if err := chooseSession(ctx, a, &req, session, body); err != nil {
 				return command.Failed(err, "do the transaction")
 			}
 
-			var res spec.TxnAnswer
-			answer, err := a.SendJSON(ctx, spec.RunTxn.Info, body, req)
-			if err == nil {
-				err = json.Unmarshal(answer.Body, &res)
-			}
+			res, answer, err := sendTxn(ctx, a, body, req)
 			if err != nil {
 				return command.Failed(err, "do the transaction")
 			}
-			printTxn(a, &res, answer)
+			printTxn(a, res, answer)
 			return nil
 		}),
 	}
@@ -71,6 +66,34 @@ doesn't exist, or the session has ended. In both cases nothing has changed, and 
 	c.Flags().StringVar(&session, "session", "", "session of the transaction (default: COORD_SESSION)")
 	w.AddTo(c, false)
 	return g.WithFlags(c)
+}
+
+// sendTxn allows for members of release 0.8. They refuse asGuard, and drop results if a key is
+// repeated with more fencing tokens.
+func sendTxn(ctx context.Context, a *command.Invocation, body []byte, w command.WriteOptions) (*spec.TxnAnswer, *coord.Answer, error) {
+	answer, err := a.SendJSON(ctx, spec.RunTxn.Info, body, w)
+	if strings.HasSuffix(w.Session, asGuard) && errors.Is(err, &op.Error{Code: op.BadRequest}) && strings.Contains(err.Error(), "must be a session id") {
+		a.Note("this member can't refuse the transaction if the session ends meanwhile; upgrade it")
+		w.Session, w.Secret = "", ""
+		answer, err = a.SendJSON(ctx, spec.RunTxn.Info, body, w)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+
+	var res spec.TxnAnswer
+	var sent map[string][]json.RawMessage
+	if err := json.Unmarshal(answer.Body, &res); err != nil {
+		return nil, nil, err
+	}
+	if json.Unmarshal(body, &sent) == nil && len(res.Results) < len(sent[res.Branch]) {
+		return nil, nil, &command.Error{
+			Code: command.ExitOther, Err: fmt.Errorf("the transaction was done at zxid %d, but its results are incomplete", res.Zxid),
+			Why:  "its key was first used with fewer fencing tokens, which this member can't handle",
+			Next: "to see the results, repeat it with the same key at an upgraded member",
+		}
+	}
+	return &res, answer, nil
 }
 
 func readTxn(a *command.Invocation, file string) ([]byte, error) {

@@ -6,14 +6,14 @@ import (
 	"errors"
 	"net/url"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -21,17 +21,17 @@ import (
 //
 // An idempotency key ends with its session. So the user's key must not go into a session that
 // another command has opened for one run of a script; see leaveSession.
-func chooseSession(ctx context.Context, a *command.Invocation, w *command.WriteOptions, named string, body []byte) (standIn string, _ error) {
+func chooseSession(ctx context.Context, a *command.Invocation, w *command.WriteOptions, named string, body []byte) error {
 	w.Session = command.SessionID(named)
 	if w.Session == "" {
-		return "", nil
+		return nil
 	}
-	w.Secret = command.SessionSecret()
+	w.Secret = command.SessionSecret(named)
 	if w.Secret == "" {
-		return "", command.NoSecret(w.Session)
+		return command.NoSecret(w.Session)
 	}
 	if named != "" || !isOfOneRun(w.Session) {
-		return "", nil
+		return nil
 	}
 
 	if !a.Cmd.Flags().Changed("idempotency-key") {
@@ -39,95 +39,102 @@ func chooseSession(ctx context.Context, a *command.Invocation, w *command.WriteO
 		// only this session has.
 		line := slices.Concat(command.Typed(a.Cmd), []string{"--session", w.Session})
 		a.Cmd.SetContext(command.WithTyped(a.Cmd.Context(), line))
-		return "", nil
+		return nil
 	}
 
 	switch ephemeral, lasting := kindsOfWrites(body); {
+	case ephemeral && lasting && w.Secret == os.Getenv("COORD_SESSION_SECRET") && w.Session != os.Getenv("COORD_LOCK_SESSION"):
+		// A script that exports the secret uses the session on purpose, as with --session.
+		a.Note("the idempotency key is valid only in this run, because ephemeral nodes need its session")
+		return nil
 	case ephemeral && lasting:
-		return "", &command.Error{
+		return &command.Error{
 			Code: command.ExitUsage, Err: errors.New("--idempotency-key can't keep the next run from repeating this transaction"),
 			Why:  "its ephemeral nodes need the session of this run, and a key ends with its session",
 			Next: `create the ephemeral nodes in a transaction of their own; for a key that is valid only in this run, add --session "$COORD_SESSION"`,
 		}
 	case ephemeral:
-		return "", nil
+		return nil
 	}
 
 	return leaveSession(ctx, a, w)
 }
 
-// unfenced matches the directory of a recipe whose grants can't fence a write.
-var unfenced = regexp.MustCompile(`^/(once|queues|groups|double-barriers)/[^/]+`)
+// asGuard follows the id in Coord-Session if the key is to stay outside of the session.
+const asGuard = ";guard"
 
-// leaveSession replaces the session of w by fencing tokens, which guard each attempt as it would
-// have, but don't count for the key. The environment can't supply them: its token may be that of an
-// outer command, or of a lock that was released.
-//
-// For a grant without such a token, a shared lock node of the session stands in, which the caller
-// must delete. It is below /history, which the recipe's access rule covers.
-func leaveSession(ctx context.Context, a *command.Invocation, w *command.WriteOptions) (standIn string, _ error) {
-	s, _, err := coord.Ask(ctx, a.Client, spec.OfSessions.Read, &spec.SessionName{ID: w.Session}, command.WriteOptions{Secret: w.Secret}.Header())
+// leaveSession replaces the session of w by the fencing tokens of this process, which guard each
+// attempt but don't count for the key. If none belongs to the session, that stays as a guard.
+func leaveSession(ctx context.Context, a *command.Invocation, w *command.WriteOptions) error {
+	_, _, err := coord.Ask(ctx, a.Client, spec.OfSessions.Read, &spec.SessionName{ID: w.Session}, command.WriteOptions{Secret: w.Secret}.Header())
 	if errors.Is(err, &op.Error{Code: op.NoSession}) {
-		return "", op.Errorf(op.SessionExpired, "session %s has ended", w.Session)
+		return op.Errorf(op.SessionExpired, "session %s has ended", w.Session)
 	} else if err != nil {
+		return err
+	}
+
+	all, own := command.InheritedGrants(w.Session)
+	cluster := strings.Join(a.Endpoints, ",")
+	if own != nil {
+		cluster = own.Endpoints
+	} else if w.Session == os.Getenv("COORD_LOCK_SESSION") {
+		all = append(all, command.Grants{Session: w.Session, Endpoints: cluster, Locks: command.ScriptLocks()})
+	}
+
+	fenced := false
+	seen := map[string]bool{} // a lock that was acquired again counts with its last token
+	for _, g := range slices.Backward(all) {
+		for _, l := range slices.Backward(g.Locks) {
+			if g.Endpoints != cluster || l.Name == "" || seen[l.Name] || command.HasReleaseMark(command.SessionSecret(g.Session), l.Token) {
+				continue
+			}
+
+			fence, err := fenceOf(ctx, a, g.Session, l)
+			if err != nil {
+				return err
+			} else if fence != "" {
+				w.Fence = strings.TrimPrefix(w.Fence+","+fence, ",")
+				seen[l.Name], fenced = true, fenced || g.Session == w.Session
+			}
+		}
+	}
+
+	w.Session += asGuard
+	if fenced {
+		w.Session, w.Secret = "", ""
+	}
+	return nil
+}
+
+// fenceOf returns the fencing token of l, or "" if it was released or the caller can't use it.
+func fenceOf(ctx context.Context, a *command.Invocation, session string, l command.ScriptLock) (string, error) {
+	state, _, err := coord.Ask(ctx, a.Client, spec.ReadLock, &spec.LockName{Name: l.Name})
+	switch {
+	case errors.Is(err, &op.Error{Code: op.Denied}):
+		a.Note("%q doesn't fence the transaction, because you may not read it", l.Name)
+		return "", nil
+	case errors.Is(err, &op.Error{Code: op.NoLock}):
+		state = new(spec.Lock)
+	case err != nil:
 		return "", err
 	}
 
-	given := w.Fence
-	fence := func(dir string, token op.Zxid) {
-		w.Fence = strings.TrimPrefix(w.Fence+",", ",") + url.PathEscape(dir) + "=" + command.Decimal(token)
-	}
-	for _, node := range s.Nodes {
-		if dir := unfenced.FindString(node); dir != "" && standIn == "" {
-			dir = locknode.HistoryDir + dir
-			made, _, err := coord.Ask(ctx, a.Client, spec.RunTxn, &spec.Txn{Ops: []spec.Operation{
-				&spec.CreateOp{Target: spec.Target{Path: spec.Path(dir)}, Kind: op.Container, Parents: true, Replace: true},
-				&spec.CreateOp{Target: spec.Target{Path: spec.Path(dir + "/txn-__READ__")}, Kind: op.Ephemeral, Sequence: true},
-			}}, command.WriteOptions{Session: w.Session, Secret: w.Secret}.Header())
-			if err != nil {
-				return "", err
-			}
-			standIn = made.Results[1].Path
-			fence(dir, made.Zxid)
-		}
-
-		// The stand-in of a parallel command may go at any moment.
-		if op.Within(node, locknode.HistoryDir) || (locknode.Family(node) == "" && locknode.Slots(node) == 0) {
-			continue
-		}
-		l, _, err := coord.Ask(ctx, a.Client, spec.ReadLock, &spec.LockName{Name: op.Parent(node)})
-		if err != nil {
-			return standIn, err
-		}
-		if len(l.Holders) == 0 { // a leader that is stopping for a transfer shows as the first waiter
-			l.Holders = l.Waiters[:min(1, len(l.Waiters))]
-		}
-		for _, h := range l.Holders {
-			if h.Session == s.ID {
-				fence(op.Parent(node), h.Token)
-			}
+	for _, past := range state.History {
+		if command.Decimal(past.Token) == l.Token && past.Released == lock.Released {
+			return "", nil
 		}
 	}
 
-	if w.Fence == given {
-		return "", &command.Error{
-			Code: command.ExitConflict, Err: errors.New("the session of this run holds nothing that could guard the transaction"),
-			Why:  "its lock or other grant has ended, or you may not read it",
-			Next: `stop the work that needs it; to write anyway, with a key that is valid only in this run, add --session "$COORD_SESSION"`,
-		}
+	name := url.PathEscape(spec.Dir(l.Name).In(recipe.LocksDir)) + "="
+	if !l.Term {
+		return name + l.Token, nil
 	}
-	w.Session, w.Secret = "", ""
-	return standIn, nil
-}
 
-// deleteStandIn doesn't leave the node to its session, which in a worker outlasts many jobs.
-func deleteStandIn(ctx context.Context, a *command.Invocation, path string) {
-	in := &spec.NodeDeletion{NodePath: spec.NodePath{Path: path}}
-	w := command.WriteOptions{Session: command.SessionID(""), Secret: command.SessionSecret()}
-	_, _, err := command.AskToDelete(context.WithoutCancel(ctx), a, spec.DeleteNode, in, w)
-	if err != nil && !errors.Is(err, coord.ErrSessionExpired) {
-		a.Note("couldn't delete %s, which ends with its session: %s", path, command.Reason(err))
+	// A leader that is stopping for a transfer has no term, but its node still keeps others out.
+	if line := slices.Concat(state.Holders, state.Waiters); len(line) > 0 && line[0].Session.String() == session {
+		return name + command.Decimal(line[0].Token), nil
 	}
+	return "term:" + name + l.Token, nil
 }
 
 // isOfOneRun reports whether the session in the environment was opened by coord locks acquire, or
@@ -135,7 +142,7 @@ func deleteStandIn(ctx context.Context, a *command.Invocation, path string) {
 func isOfOneRun(session string) bool {
 	_, wrapped := os.LookupEnv("COORD_OUTER_SESSIONS")
 	secret, _ := os.ReadFile(os.Getenv("COORD_SESSION_SECRET_FILE")) // only such a command has the file
-	return session == os.Getenv("COORD_LOCK_SESSION") || (wrapped && command.SessionSecret() == strings.TrimSpace(string(secret)))
+	return session == os.Getenv("COORD_LOCK_SESSION") || (wrapped && command.SessionSecret(session) == strings.TrimSpace(string(secret)))
 }
 
 // kindsOfWrites reports whether a transaction has writes whose effect ends with their session, and

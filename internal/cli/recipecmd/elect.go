@@ -75,7 +75,8 @@ func (o *electFlags) run(ctx context.Context, a *command.Invocation, args []stri
 			term := fmt.Sprint(t.Token().Zxid)
 			return o.RunProgram(ctx, a, s, command.Hold{
 				What: what, See: command.Proposal("elections show", name), Ctx: t.Context(), Release: t.Resign,
-				Env: []string{"COORD_ELECTION=" + name, "COORD_LEADER_TERM=" + term, "COORD_FENCING_TOKEN=" + term},
+				Locks: []command.ScriptLock{{Name: t.Token().Dir, Token: term, Term: true}},
+				Env:   []string{"COORD_ELECTION=" + name, "COORD_LEADER_TERM=" + term, "COORD_FENCING_TOKEN=" + term},
 			}, args[1:])
 		},
 	})

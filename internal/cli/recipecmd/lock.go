@@ -120,12 +120,14 @@ func (o *lockFlags) run(ctx context.Context, a *command.Invocation, args []strin
 func (o *lockFlags) combine(names []string, held []*lock.Held) (t command.Hold, forget func()) {
 	ctx, lose := context.WithCancelCause(context.Background())
 	var tokens []string
+	var locks []command.ScriptLock
 	for _, h := range held {
+		locks = append(locks, command.ScriptLock{Name: h.Token().Dir, Token: fmt.Sprint(h.Token().Zxid)})
 		tokens = append(tokens, fmt.Sprint(h.Token().Zxid))
 		context.AfterFunc(h.Context(), func() { lose(context.Cause(h.Context())) })
 	}
 	return command.Hold{
-		What: locksNamed(names), See: command.Proposal("locks show", names[0]), Ctx: ctx,
+		What: locksNamed(names), See: command.Proposal("locks show", names[0]), Ctx: ctx, Locks: locks,
 		Release: func(ctx context.Context) error { return lock.UnlockAll(ctx, held...) },
 		Env:     []string{"COORD_LOCK=" + strings.Join(names, " "), "COORD_FENCING_TOKEN=" + strings.Join(tokens, " ")},
 	}, func() { lose(nil) }

@@ -307,10 +307,12 @@ can share it, and it ends when the last one is released.
 -o raw prints lines for a shell to evaluate; do that for each lock. They set COORD_LOCK, COORD_FENCING_TOKEN,
 COORD_SESSION and COORD_SESSION_SECRET. COORD_LOCK_SESSION marks a session that was made for a lock, and
 COORD_SESSION_LOCKS lists its locks. A further lock has the ttl of that session, so leave out --ttl.
+Under coord lock and similar commands, the lock is added to COORD_GRANTS instead.
 
 Once that session has ended, the next lock gets a new one, unless the script would go on without another lock of the old
 one; then the command fails. A lock doesn't count if the script has released it or tried to, or now asks for it again.
-A request for a semaphore's slot doesn't replace a lost one. A release is known while the lock's history has it.
+A request for a semaphore's slot doesn't replace a lost one, nor does a shared lock replace an exclusive one.
+A release is known while the lock's history has it.
 coord locks release also marks at least your last 1,000 attempts with empty files in $TMPDIR/coord-locks-UID. To get a
 new session without this check, unset COORD_SESSION after the last release.
 
@@ -326,14 +328,14 @@ Exit code 3: the session has ended. Exit code 4: the lock is held.`,
 			}
 			w := command.WriteOptions{Session: command.SessionID("")}
 			if w.Session != "" { // a script that unsets COORD_SESSION still has the old secret
-				w.Secret = command.SessionSecret()
+				w.Secret = command.SessionSecret("")
 			}
 			// One attempt at each endpoint may take as long as the wait.
 			ctx, cancel := context.WithTimeout(ctx, a.Timeout+in.For(0)*time.Duration(len(a.Endpoints)))
 			defer cancel()
 			in.Name = args[0]
 
-			var earlier []scriptLock
+			var earlier []command.ScriptLock
 			madeForLock := w.Session != "" && w.Session == os.Getenv("COORD_LOCK_SESSION")
 			if madeForLock {
 				earlier = unreleasedLocks(ctx, a, w.Session)
@@ -342,7 +344,9 @@ Exit code 3: the session has ended. Exit code 4: the lock is held.`,
 			got, answer, err := coord.Ask(ctx, a.Client, spec.AcquireLock, &in, w.Header())
 			if madeForLock && errors.Is(err, coord.ErrSessionExpired) {
 				// The script gets this lock back. But a slot may be meant as a further one.
-				earlier = slices.DeleteFunc(earlier, func(l scriptLock) bool { return l.name == in.Name && in.Limit <= 1 })
+				earlier = slices.DeleteFunc(earlier, func(l command.ScriptLock) bool {
+					return l.Name == in.Name && in.Limit <= 1 && (l.Shared || !in.Shared)
+				})
 				if len(earlier) > 0 {
 					return endedWith(command.Failed(err, "acquire lock %q", args[0]), w.Session, earlier[0])
 				}
@@ -357,8 +361,11 @@ Exit code 3: the session has ended. Exit code 4: the lock is held.`,
 			}
 
 			printGranted(a, got, answer, cmp.Or(got.Secret, w.Secret))
+			granted := command.ScriptLock{Name: args[0], Token: command.Decimal(got.Token), Shared: in.Shared}
 			if a.Output == "raw" && (madeForLock || got.Secret != "") {
-				printSessionLocks(a, append(earlier, scriptLock{name: args[0], token: command.Decimal(got.Token)}))
+				printSessionLocks(a, append(earlier, granted))
+			} else if a.Output == "raw" {
+				printGrants(a, w, granted)
 			}
 			return nil
 		}),
@@ -435,7 +442,7 @@ func withKey(w command.WriteOptions) http.Header {
 
 // actingSession returns the session from the environment.
 func actingSession(a *command.Invocation) (command.WriteOptions, error) {
-	w := command.WriteOptions{Session: command.SessionID(""), Secret: command.SessionSecret()}
+	w := command.WriteOptions{Session: command.SessionID(""), Secret: command.SessionSecret("")}
 	switch {
 	case w.Session == "":
 		return w, command.UsageError(a.Cmd, errors.New("COORD_SESSION isn't set; it must be the session that holds the lock"))

@@ -21,74 +21,58 @@ import (
 // the environment. So the environment lists the locks, and release marks or their histories say
 // how they ended.
 
-// scriptLock is a lock that the script has acquired.
-type scriptLock struct {
-	name, token string
-	ended       string // as in the history; "" if that is unknown
-}
-
-// scriptLocks returns the locks that the environment lists. There is at least one, whose name is
-// empty if the script has unset the variables.
-func scriptLocks() (locks []scriptLock) {
-	list := os.Getenv("COORD_SESSION_LOCKS")
-	if list == "" { // an earlier release of the command has acquired the lock
-		return []scriptLock{{name: os.Getenv("COORD_LOCK"), token: os.Getenv("COORD_FENCING_TOKEN")}}
-	}
-
-	for entry := range strings.SplitSeq(list, ",") {
-		escaped, token, _ := strings.Cut(entry, "=")
-		name, _ := url.QueryUnescape(escaped)
-		locks = append(locks, scriptLock{name: name, token: token})
-	}
-	return locks
-}
-
 // listedToken returns the token of the script's lock that a release means, or "" if that isn't
 // exactly one.
 func listedToken(in spec.LockToken) string {
-	meant := slices.DeleteFunc(scriptLocks(), func(l scriptLock) bool {
-		other := l.name != in.Name || (in.Token != 0 && l.token != command.Decimal(in.Token))
-		return other || hasReleaseMark(command.SessionSecret(), l.token)
+	locks := command.ScriptLocks()
+	if _, own := command.InheritedGrants(command.SessionID("")); own != nil {
+		locks = own.Locks
+	}
+
+	meant := slices.DeleteFunc(locks, func(l command.ScriptLock) bool {
+		other := l.Name != in.Name || (in.Token != 0 && l.Token != command.Decimal(in.Token))
+		return other || command.HasReleaseMark(command.SessionSecret(""), l.Token)
 	})
 	if len(meant) != 1 {
 		return ""
 	}
-	return meant[0].token
+	return meant[0].Token
 }
 
 func markReleased(w command.WriteOptions, token string) {
-	if token != "" && w.Session == os.Getenv("COORD_LOCK_SESSION") {
+	_, wrapped := command.InheritedGrants(w.Session)
+	if token != "" && (wrapped != nil || w.Session == os.Getenv("COORD_LOCK_SESSION")) {
 		// A message would make cron send mail for each run on a read-only file system. If the mark
 		// is ever missed, the next acquire says so.
-		_ = addReleaseMark(w.Secret, token)
+		_ = command.AddReleaseMark(w.Secret, token)
 	}
 }
 
 // unreleasedLocks returns the script's locks, except those that this session is known to have
 // released, or tried to.
-func unreleasedLocks(ctx context.Context, a *command.Invocation, session string) []scriptLock {
-	locks := scriptLocks()
+func unreleasedLocks(ctx context.Context, a *command.Invocation, session string) []command.ScriptLock {
+	locks := command.ScriptLocks()
 	for i, l := range locks {
-		if l.name == "" {
+		if l.Name == "" {
 			continue
 		}
-		if hasReleaseMark(command.SessionSecret(), l.token) {
-			locks[i].ended = lock.Released
+		if command.HasReleaseMark(command.SessionSecret(""), l.Token) {
+			locks[i].Ended = lock.Released
 			continue
 		}
 
-		state, _, err := coord.Ask(ctx, a.Client, spec.ReadLock, &spec.LockName{Name: l.name})
+		state, _, err := coord.Ask(ctx, a.Client, spec.ReadLock, &spec.LockName{Name: l.Name})
 		if err != nil {
 			continue
 		}
 
 		for _, past := range state.History {
-			if command.Decimal(past.Token) == l.token && sessionText(past.Session) == session {
-				locks[i].ended = past.Released
+			if command.Decimal(past.Token) == l.Token && sessionText(past.Session) == session {
+				locks[i].Ended = past.Released
 			}
 		}
 	}
-	return slices.DeleteFunc(locks, func(l scriptLock) bool { return l.ended == lock.Released })
+	return slices.DeleteFunc(locks, func(l command.ScriptLock) bool { return l.Ended == lock.Released })
 }
 
 // maxSessionLocks limits COORD_SESSION_LOCKS in bytes, because a large variable keeps a shell from
@@ -96,10 +80,14 @@ func unreleasedLocks(ctx context.Context, a *command.Invocation, session string)
 const maxSessionLocks = 4096
 
 // printSessionLocks prints the assignment of COORD_SESSION_LOCKS.
-func printSessionLocks(a *command.Invocation, locks []scriptLock) {
+func printSessionLocks(a *command.Invocation, locks []command.ScriptLock) {
 	var entries []string
 	for _, l := range locks {
-		entries = append(entries, url.QueryEscape(l.name)+"="+l.token)
+		entry := url.QueryEscape(l.Name) + "=" + l.Token
+		if l.Shared {
+			entry += "=shared"
+		}
+		entries = append(entries, entry)
 	}
 
 	list := strings.Join(entries, ",")
@@ -110,19 +98,36 @@ func printSessionLocks(a *command.Invocation, locks []scriptLock) {
 	a.Out.Line("export COORD_SESSION_LOCKS=%s", command.ShellQuote(list))
 }
 
+// printGrants adds a lock to COORD_GRANTS, if its session is that of a command such as coord lock.
+func printGrants(a *command.Invocation, w command.WriteOptions, got command.ScriptLock) {
+	all, own := command.InheritedGrants(w.Session)
+	if own == nil {
+		return
+	}
+
+	own.Locks = append(slices.DeleteFunc(own.Locks, func(l command.ScriptLock) bool {
+		return command.HasReleaseMark(w.Secret, l.Token)
+	}), got)
+	if list := command.FormatGrants(all); len(list) <= 4*maxSessionLocks {
+		a.Out.Line("export COORD_GRANTS=%s", command.ShellQuote(list))
+	} else {
+		a.Note("COORD_GRANTS is full, so lock %q fences coord txn only with --fence", got.Name)
+	}
+}
+
 // endedWith explains the error of a session that has ended, and whose lock l may have ended with
 // it.
-func endedWith(err error, session string, l scriptLock) error {
+func endedWith(err error, session string, l command.ScriptLock) error {
 	e := err.(*command.Error)
 	e.Why = fmt.Sprintf("session_expired: session %s has ended, and ", session)
 	switch {
-	case l.name == "":
+	case l.Name == "":
 		e.Why += "without COORD_SESSION_LOCKS, it isn't known whether its lock was released"
-	case l.ended == "":
+	case l.Ended == "":
 		e.Why += fmt.Sprintf("its lock %q may have been lost: neither the lock's history nor %s shows a release",
-			l.name, markDirectory())
+			l.Name, command.MarkDirectory())
 	default:
-		e.Why += fmt.Sprintf("its lock %q was lost (%s)", l.name, l.ended)
+		e.Why += fmt.Sprintf("its lock %q was lost (%s)", l.Name, l.Ended)
 	}
 	e.Next = "stop the work that needs that lock; to begin again in a new session, unset COORD_SESSION"
 	return e

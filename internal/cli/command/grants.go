@@ -1,0 +1,74 @@
+package command
+
+import (
+	"encoding/json"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+)
+
+// ScriptLock is a lock or term that a script was granted.
+type ScriptLock struct {
+	Name, Token  string // the name of a term is its directory
+	Shared, Term bool   `json:",omitempty"`
+	Ended        string `json:"-"` // as in the history; "" if that is unknown
+}
+
+// ScriptLocks returns the locks of COORD_LOCK_SESSION. There is at least one, whose name is empty
+// if the script has unset the variables.
+func ScriptLocks() (locks []ScriptLock) {
+	list := os.Getenv("COORD_SESSION_LOCKS")
+	if list == "" { // an earlier release of the command has acquired the lock
+		return []ScriptLock{{Name: os.Getenv("COORD_LOCK"), Token: os.Getenv("COORD_FENCING_TOKEN")}}
+	}
+
+	for entry := range strings.SplitSeq(list, ",") {
+		entry, shared := strings.CutSuffix(entry, "=shared")
+		escaped, token, _ := strings.Cut(entry, "=")
+		name, _ := url.QueryUnescape(escaped)
+		locks = append(locks, ScriptLock{Name: name, Token: token, Shared: shared})
+	}
+	return locks
+}
+
+// Grants is what a process was granted in the session of one command under which it runs.
+// COORD_LOCK and its like don't say to which session or cluster they belong. The session's nodes
+// lack a broken lock, and include the locks of parallel jobs.
+type Grants struct {
+	Session, Endpoints string
+	SecretFile         string `json:",omitempty"` // the command itself doesn't know it, so its program adds it
+	Locks              []ScriptLock
+}
+
+// Secret returns the secret of the session, or "" if its command has ended.
+func (g Grants) Secret() string {
+	b, _ := os.ReadFile(g.SecretFile)
+	return strings.TrimSpace(string(b))
+}
+
+// InheritedGrants reads COORD_GRANTS. It also returns the element of that session, or nil.
+func InheritedGrants(session string) (all []Grants, own *Grants) {
+	if json.Unmarshal([]byte(os.Getenv("COORD_GRANTS")), &all) != nil || len(all) == 0 {
+		return nil, nil
+	}
+	if last := &all[len(all)-1]; last.SecretFile == "" {
+		last.SecretFile = os.Getenv("COORD_SESSION_SECRET_FILE")
+	}
+
+	// A daemon outlives the command that has started it, and doesn't rely on its locks.
+	all = slices.DeleteFunc(all, func(g Grants) bool {
+		_, err := os.Stat(g.SecretFile)
+		return g.Session != session && os.IsNotExist(err)
+	})
+	if i := slices.IndexFunc(all, func(g Grants) bool { return g.Session == session }); i >= 0 {
+		own = &all[i]
+	}
+	return all, own
+}
+
+// FormatGrants returns a value of COORD_GRANTS.
+func FormatGrants(all []Grants) string {
+	b, _ := json.Marshal(all) // these types can always be encoded
+	return string(b)
+}
