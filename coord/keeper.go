@@ -122,16 +122,14 @@ func use(ctx context.Context, s *Session, work func(context.Context, *Session, f
 	defer cancel(nil)
 	defer context.AfterFunc(s.Context(), func() { cancel(context.Cause(s.Context())) })()
 	err = work(within, s, ready)
-	s.e.mu.Lock() // calls fail a moment before the context ends
-	ended := context.Cause(s.Context())
-	s.e.mu.Unlock()
+	state := s.State()
 	switch {
-	case ended == nil:
+	case state.Phase != Lost:
 		return errors.Is(err, ErrSessionExpired) || errors.Is(err, ErrClusterChanged), err
-	case ended == ErrClosed && err != nil: // the reason why work has closed it
+	case state.Err == ErrClosed && err != nil: // the reason why work has closed it
 		return true, err
 	}
-	return true, ended
+	return true, state.Err
 }
 
 func codeOf(err error) op.Code {

@@ -368,7 +368,9 @@ func (m *model) keyed(r *op.Request) op.Result {
 		return m.decided(no(op.WindowFull, ""))
 	}
 	res := m.decideAndStore(r, free)
-	if stale := res.Err != nil && res.Err.Code == op.StaleToken; !stale || m.stateVersion < 4 {
+	stale := res.Err != nil && res.Err.Code == op.StaleToken && m.stateVersion >= 4
+	expired := res.Err != nil && res.Err.Code == op.SessionExpired && m.stateVersion >= 9
+	if !stale && !expired {
 		m.keys[id] = modelKey{r.Key.Hash, m.age, client, res}
 	}
 	return res

@@ -165,3 +165,18 @@ func TestDeletionKeepsUpWithReplacedSessions(t *testing.T) {
 		f.close(id)
 	}
 }
+
+// The next run of a script can use the key of a write that came after the end of its session.
+func TestExpiryLeavesKey(t *testing.T) {
+	for version, usable := range map[uint32]bool{stateversion.KeysIgnoreExpiry - 1: false, stateversion.KeysIgnoreExpiry: true} {
+		f := newKeyFixture(t, version)
+		r := &op.Request{Session: f.open(), Key: &op.Key{Principal: "world", Key: "k"}, Op: &op.Create{Path: "/n"}}
+		f.close(r.Session)
+		late := f.do(r).Err
+
+		r.Session = f.open()
+		if next := f.do(r).Err; late == nil || (next == nil) != usable {
+			t.Errorf("state version %d: the late write got %v, and the next one %v", version, late, next)
+		}
+	}
+}

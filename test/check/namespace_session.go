@@ -97,7 +97,9 @@ func (n *Namespace) keyed(r *op.Request) op.Result {
 		return k.answer
 	}
 	res := n.decide(r)
-	if stale := res.Err != nil && res.Err.Code == op.StaleToken; !stale || n.stateVersion < 4 {
+	stale := res.Err != nil && res.Err.Code == op.StaleToken && n.stateVersion >= 4
+	expired := res.Err != nil && res.Err.Code == op.SessionExpired && n.stateVersion >= 9
+	if !stale && !expired {
 		n.keys[id] = &kept{r.Key.Hash, n.age, res}
 	}
 	return res
