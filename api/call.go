@@ -547,7 +547,7 @@ func (c *call) do(o op.Op) (*op.Result, error) {
 
 // doGuarded executes o only while a session lives, with a key that outlives the session.
 func (c *call) doGuarded(id op.SessionID, o op.Op) (*op.Result, error) {
-	// Linearizable, because the key would keep a refusal by the state machine.
+	// Linearizable, because before state version 9, the key would keep a refusal.
 	s, err := c.findSession(id, op.Linearizable)
 	if err != nil {
 		return nil, err
@@ -576,11 +576,7 @@ func (c *call) proposeWithKey(session op.SessionID, key *op.Key, o op.Op) (*op.R
 	defer cancel()
 	res := c.submit(ctx, &op.Request{Session: session, Key: key, Op: handler.Fenced(checks, o)})
 	if res.Err != nil {
-		n := len(checks)
-		if key != nil {
-			n = checksBefore(o, res, n)
-		}
-		return nil, problem.Located(c.withCurrent(res), o, n)
+		return nil, problem.Located(c.withCurrent(res), o, len(checks))
 	}
 	c.setZxid(res.Zxid)
 
@@ -592,46 +588,6 @@ func (c *call) proposeWithKey(session op.SessionID, key *op.Key, o op.Op) (*op.R
 		own = len(t.Then)
 	}
 	return handler.Unfenced(max(0, len(res.Results)-own), o, res), nil
-}
-
-// checksBefore returns the number of fencing tokens with which o has failed. That is n, unless the
-// error is that of an earlier request with the key. Its number isn't stored, so the nearest
-// operation that fits the error decides.
-func checksBefore(o op.Op, res *op.Result, n int) int {
-	t, ok := o.(*op.Txn)
-	if !ok || res.Err.Code == op.StaleToken || (res.Err.Code == op.Denied && int(res.Err.Index) < len(t.If)+n) { // a token has failed
-		return n
-	}
-	own, at := t.Then, int(res.Err.Index)-len(t.If)
-	if res.Else {
-		own = t.Else
-	}
-
-	for distance := range max(at, n) + 1 {
-		for _, m := range []int{n - distance, n + distance} {
-			if i := at - m; m >= 0 && i >= 0 && i < len(own) && mayCause(own[i], res.Err) {
-				return m
-			}
-		}
-	}
-	return n
-}
-
-func mayCause(o op.Op, e *op.Error) bool {
-	related := func(path string) bool { return strings.HasPrefix(path, e.Path) || strings.HasPrefix(e.Path, path) }
-	switch x := o.(type) {
-	case *op.Create:
-		return related(x.Path)
-	case *op.Set:
-		return related(x.Path)
-	case *op.Delete:
-		return related(x.Path)
-	case *op.Check:
-		return related(x.Path)
-	case *op.Get:
-		return related(x.Path) && e.Code != op.NodeExists && e.Stat == nil
-	}
-	return true
 }
 
 // withCurrent adds the stat of the existing node to a node_exists error, if the caller may read the node. This member has applied

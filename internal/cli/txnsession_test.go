@@ -261,34 +261,6 @@ func TestTxnFencesOfProcess(t *testing.T) {
 	}
 }
 
-func TestKeyWithOtherFences(t *testing.T) {
-	withClient(t, "counter and failure", func(d *drill, c *coord.Client) {
-		d.eval("coord locks acquire x -o raw")
-		d.Setenv("COORD_SESSION", "")
-		d.must("coord create /v")
-		d.must("coord set -p /latches/l 1")
-		d.check(os.WriteFile("txn.json", []byte(`{"ops":[{"op":"get","path":"/v"},{"op":"create","path":"/v"}]}`), 0o600))
-
-		one := os.ExpandEnv("x=$COORD_FENCING_TOKEN")
-		for _, fence := range []string{one, one + "," + one, ""} {
-			header := command.WriteOptions{Key: "add", Fence: fence}.Header()
-			answer, err := c.Do(d.Context(), &coord.Request{Method: "POST", Path: "/v1/counters/c", Query: url.Values{"add": {"5"}}, Header: header})
-			d.check(err)
-			d.shows(result{out: string(answer.Body)}, `"value":…5`)
-
-			header.Set("Idempotency-Key", "count")
-			answer, err = c.Do(d.Context(), &coord.Request{Method: "POST", Path: "/v1/latches/l", Header: header})
-			d.check(err)
-			d.shows(result{out: string(answer.Body)}, `"count":1,"left":0`)
-
-			if fence != "" {
-				fence = " --fence " + fence
-			}
-			d.shows(d.shell("coord txn -f txn.json --idempotency-key k"+fence), "ops[1]")
-		}
-	})
-}
-
 // TestTxnAtOlderMember has a proxy that makes a member refuse a guard and drop a result.
 func TestTxnAtOlderMember(t *testing.T) {
 	member := strings.TrimPrefix(startMember(t), "http://")
