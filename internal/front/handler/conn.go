@@ -202,7 +202,7 @@ func (c *Conn) await(ctx context.Context, ready <-chan struct{}, done func() (bo
 			due = time.After(0)
 		case <-due:
 			due = nil
-			if err := renewer.Renew(ctx); err != nil {
+			if err := c.renew(ctx, renewer, changed); err != nil {
 				return err
 			}
 		case <-c.claim.placeLost():
@@ -213,4 +213,21 @@ func (c *Conn) await(ctx context.Context, ready <-chan struct{}, done func() (bo
 			return ctx.Err()
 		}
 	}
+}
+
+// renew stops waiting for the leader when the member becomes stale or drains, because the client
+// must learn of that at once.
+func (c *Conn) renew(ctx context.Context, r Renewer, stale <-chan struct{}) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	go func() {
+		defer cancel()
+		select {
+		case <-stale:
+		case <-c.Guard.Frontend().Draining():
+		case <-ctx.Done():
+		}
+	}()
+	return r.Renew(ctx)
 }
