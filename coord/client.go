@@ -59,16 +59,16 @@ func Dial(ctx context.Context, opts ...Option) (*Client, error) {
 
 // Close closes the connections of the Client and its sessions, and returns when their goroutines have ended. Sessions
 // that are still open expire after their timeout; Shutdown ends them at once. Waiting calls return ErrClosed.
-// A Session.Close that is waiting for functions gets up to 4 s to finish.
+// A Shutdown in progress, or a Session.Close that waits for functions, gets up to 4 s to finish.
 func (c *Client) Close() error {
 	c.mu.Lock()
-	sessions := c.sessions
+	sessions, closing := c.sessions, c.closing
 	c.sessions, c.closed = nil, true
 	c.mu.Unlock()
 
 	limit := time.Now().Add(stopTime + time.Second)
 	for _, s := range sessions {
-		if s.e.work.Err() != nil { // its Close is about to free the grants
+		if closing || s.e.work.Err() != nil { // its Close is about to free the grants
 			_ = wakeup.Sleep(s.e.life, time.Until(limit))
 		}
 		s.e.close()
@@ -92,10 +92,17 @@ func (c *Client) Shutdown(ctx context.Context) error {
 	sessions := slices.Clone(c.sessions)
 	c.closing = true
 	c.mu.Unlock()
+
+	// All begin before one ends, because the context of one session may stop the jobs of another.
+	var closes []func(context.Context) error
+	for _, s := range sessions {
+		closes = append(closes, s.beginClose())
+	}
+
 	errs := make([]error, len(sessions))
 	var all sync.WaitGroup
-	for i, s := range sessions {
-		all.Go(func() { errs[i] = s.Close(ctx) })
+	for i, finish := range closes {
+		all.Go(func() { errs[i] = finish(ctx) })
 	}
 	all.Wait()
 	return errors.Join(errs...)

@@ -490,6 +490,8 @@ func (e *engine) stateLocked() State {
 	switch {
 	case e.ended != nil:
 		s.Phase, s.Err = Lost, e.ended
+	case e.work.Err() != nil:
+		s.Phase, s.Err = Lost, context.Cause(e.work)
 	case e.open == nil && e.behind != nil:
 		s.Phase, s.Err = Suspended, e.behind
 	case e.open == nil:

@@ -128,6 +128,17 @@ func (e *engine) closeSession(ctx context.Context) error {
 	}
 }
 
+// closing returns an error if the session is being closed. A recipe would otherwise take the
+// deletion of its node for the act of another client.
+func (e *engine) closing() error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.p.bye == nil {
+		return nil
+	}
+	return interrupt("", false, ErrClosed, nil)
+}
+
 // position returns the newest position in a response or event.
 func (e *engine) position() op.Zxid {
 	e.mu.Lock()

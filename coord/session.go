@@ -97,11 +97,19 @@ func (s *Session) States() <-chan State { return s.e.states }
 //
 // In all cases the connection is closed when Close returns. If the session may still exist, the Client goes on trying to end
 // it until the Client is closed.
-func (s *Session) Close(ctx context.Context) error {
-	closed := make(chan struct{})
-	defer close(closed)
-	awaitWork := background.WorkOf(s.e.life).Closing(closed)
+func (s *Session) Close(ctx context.Context) error { return s.beginClose()(ctx) }
 
+// beginClose announces a Close to the session's recipes, and returns the rest of it.
+func (s *Session) beginClose() func(context.Context) error {
+	closed := make(chan struct{})
+	awaitWork := background.WorkOf(s.e.life).Closing(closed)
+	return func(ctx context.Context) error {
+		defer close(closed)
+		return s.close(ctx, awaitWork)
+	}
+}
+
+func (s *Session) close(ctx context.Context, awaitWork func(time.Duration) bool) error {
 	late, cancel := background.Graced(ctx)
 	defer cancel()
 	_ = background.Wait(late, s.Conn()) // if ctx has ended, closeSession reports it

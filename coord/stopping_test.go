@@ -215,3 +215,31 @@ func TestCloseDuringShutdown(t *testing.T) {
 		ok(lock.New(ok(cluster.Client(t).Session(ctx))(t), "x").TryLock(ctx))(t)
 	})
 }
+
+// Shutdown acknowledges no job that the end of another session's context has cut short.
+func TestShutdownOfNestedSessions(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, cluster *coordtest.Cluster) {
+		ctx := t.Context()
+		q := queue.New(cluster.Client(t), "x")
+		if err := q.Configure(ctx, queue.Limits{Attempts: 1000}); err != nil {
+			t.Fatal(err)
+		}
+		ok(q.Push(ctx, nil))(t)
+
+		for range 100 {
+			c := cluster.Client(t)
+			lock.New(ok(c.Session(ctx))(t), "x").Do(ctx, func(held context.Context, _ coord.Token) error {
+				return queue.Keep(held, c.Keeper(nil), "x", func(job context.Context, _ *queue.Item) error {
+					go c.Shutdown(ctx)
+					<-job.Done()
+					return nil
+				})
+			})
+			c.Close()
+
+			if info := ok(q.Info(ctx))(t); info.Len != 1 || info.Received != 0 {
+				t.Fatalf("after Shutdown, the queue is %+v; want its item to be free", info)
+			}
+		}
+	})
+}

@@ -201,7 +201,7 @@ func (x events) Next(ctx context.Context) ([]op.Event, op.Zxid, error) {
 			return nil, 0, err
 		}
 		if len(it.events) > 0 {
-			return withoutData(it.events), it.pos, nil
+			return withoutData(it.events), it.pos, x.s.e.closing()
 		}
 	}
 }

@@ -176,11 +176,12 @@ func (o *Once) Do(ctx context.Context, f func(context.Context) error) (err error
 		err = errors.Join(err, run.end(ctx, status, failed))
 	}()
 
-	ended, err := background.CountFunction(o.s.Conn())
-	if err != nil {
+	if ended, err := background.CountFunction(o.s.Conn()); err == nil {
+		defer ended()
+	} else if !o.conf.atMostOnce { // otherwise no other client runs the job in this period
 		return err
 	}
-	defer ended()
+
 	if err := f(within); err != nil {
 		status, failed = err.Error(), true
 		stopped = within.Err() != nil

@@ -51,22 +51,27 @@ func CountFunction(c recipe.Conn) (returned func(), _ error) {
 	if w.functions == 1 {
 		w.idle = make(chan struct{})
 	}
-	return w.returned, nil
+	return func() { w.returned(c.Context()) }, nil
 }
 
-// returned lets the last function wait for a Close in progress. Otherwise its caller could end the
-// process first, and the grants would stay until the session expires.
-func (w *Work) returned() {
+// returned waits briefly for a Close in progress: until the session refuses requests, so that a job
+// which was cut short isn't acknowledged. The last function waits for the whole Close. Otherwise
+// its caller could end the process first, and the grants would stay until the session expires.
+func (w *Work) returned(session context.Context) {
 	w.mu.Lock()
 	w.functions--
-	last, closed := w.functions == 0, w.closed
-	if last {
+	closing, until := w.closed != nil, session.Done()
+	if w.functions == 0 {
 		close(w.idle)
+		until = w.closed
 	}
 	w.mu.Unlock()
 
-	if last && closed != nil {
-		<-closed
+	if closing {
+		select {
+		case <-until:
+		case <-time.After(grace):
+		}
 	}
 }
 

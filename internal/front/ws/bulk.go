@@ -79,9 +79,10 @@ func (c *conn) newsFirst(q *queue) error {
 		q.answers = append(slices.DeleteFunc(q.answers, isPong), pongs...)
 	}
 
-	// The Go client's recipes watch without data. A second turn in this queue does no harm.
+	// A Go holder watches a few types, without data. A second turn in this queue does no harm.
 	for _, w := range q.ready {
-		if c.out.isCongested() && !w.data && !w.postponed && w.await == nil && w.state == nil {
+		ofHolder := !w.data && w.state == nil && w.filter.Types != 0 && w.filter.Types != watch.Copy
+		if c.out.isCongested() && ofHolder && !w.postponed && w.await == nil {
 			if err := c.deliver(w); err != nil {
 				return err
 			}

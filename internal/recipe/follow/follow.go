@@ -6,6 +6,7 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/coord-kv/coord/internal/recipe"
@@ -138,7 +139,7 @@ func UntilDeleted(ctx context.Context, c recipe.Conn, path string, czxid op.Zxid
 		return res.Stat == nil || res.Stat.Czxid != czxid, res.Zxid, nil
 	}
 	_, err := Until(ctx, c, watch.Filter{Path: path, Types: watch.TypesOf(op.Deleted)}, read, func(gone bool) bool { return gone })
-	return err
+	return cmp.Or(err, Lost(c)) // the end of the session deletes its nodes too
 }
 
 // During returns a context that ends with ctx or the connection's session.
