@@ -93,16 +93,13 @@ func (c *Client) Shutdown(ctx context.Context) error {
 	c.closing = true
 	c.mu.Unlock()
 
-	// All begin before one ends, because the context of one session may stop the jobs of another.
-	var closes []func(context.Context) error
-	for _, s := range sessions {
-		closes = append(closes, s.beginClose())
-	}
+	closed := stopFunctions(ctx, sessions...)
+	defer closed()
 
 	errs := make([]error, len(sessions))
 	var all sync.WaitGroup
-	for i, finish := range closes {
-		all.Go(func() { errs[i] = finish(ctx) })
+	for i, s := range sessions {
+		all.Go(func() { errs[i] = s.close(ctx) })
 	}
 	all.Wait()
 	return errors.Join(errs...)

@@ -234,7 +234,7 @@ func fromMember(err error) bool {
 	return answered && !errors.Is(err, endpoint.Foreign)
 }
 
-func isOpen(ch chan struct{}) bool {
+func isOpen(ch <-chan struct{}) bool {
 	select {
 	case <-ch:
 		return false

@@ -89,21 +89,6 @@ func (e *engine) submit(ctx context.Context, c *call) error {
 	return nil
 }
 
-// endWork refuses further requests, and ends e.work when the earlier ones have been answered, or
-// ctx ends. So a job that is cut short can't be acknowledged. Keep-alives go on.
-func (e *engine) endWork(ctx context.Context) {
-	stop := func() { e.stopWork(ErrClosed) }
-	e.mu.Lock()
-	if e.p.bye == nil {
-		e.p.bye, e.p.beforeBye = &call{done: make(chan answer, 1)}, stop
-		e.signal()
-	}
-	e.mu.Unlock()
-
-	defer context.AfterFunc(ctx, stop)()
-	<-e.work.Done()
-}
-
 // closeSession ends the session at the service after all its requests have been answered.
 func (e *engine) closeSession(ctx context.Context) error {
 	e.mu.Lock()
@@ -114,7 +99,7 @@ func (e *engine) closeSession(ctx context.Context) error {
 	if e.p.bye == nil {
 		e.p.bye = &call{done: make(chan answer, 1)}
 	}
-	e.p.beforeBye = nil
+	e.p.drained = nil
 	e.signal()
 	bye := e.p.bye
 	e.mu.Unlock()

@@ -36,7 +36,7 @@ type pipeline struct {
 	bye   *call            // ends the session, after all other requests are answered; none is added after it
 	calls map[uint64]*call // all requests sent on this connection and not answered, by ID
 
-	beforeBye func() // while it is set, it is called in place of sending bye
+	drained func() // while it is set, it is called in place of sending bye
 
 	subs    map[uint64]*subscription // active or requested on this connection, by ID
 	waiting []*subscription          // to be requested
@@ -200,8 +200,8 @@ func (p *pipeline) take(b []byte, bytes int) []byte {
 	}
 	// Last, because the end of the session would fail the requests that are still open.
 	if p.bye != nil && p.bye.id == 0 && len(p.ordered)+p.queued()+len(p.calls) == 0 {
-		if p.beforeBye != nil {
-			p.beforeBye()
+		if p.drained != nil {
+			p.drained()
 			return b
 		}
 		p.bye.id = p.id()

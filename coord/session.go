@@ -97,33 +97,17 @@ func (s *Session) States() <-chan State { return s.e.states }
 //
 // In all cases the connection is closed when Close returns. If the session may still exist, the Client goes on trying to end
 // it until the Client is closed.
-func (s *Session) Close(ctx context.Context) error { return s.beginClose()(ctx) }
-
-// beginClose announces a Close to the session's recipes, and returns the rest of it.
-func (s *Session) beginClose() func(context.Context) error {
-	closed := make(chan struct{})
-	awaitWork := background.WorkOf(s.e.life).Closing(closed)
-	return func(ctx context.Context) error {
-		defer close(closed)
-		return s.close(ctx, awaitWork)
-	}
+func (s *Session) Close(ctx context.Context) error {
+	closed := stopFunctions(ctx, s)
+	defer closed()
+	return s.close(ctx)
 }
 
-func (s *Session) close(ctx context.Context, awaitWork func(time.Duration) bool) error {
-	late, cancel := background.Graced(ctx)
+func (s *Session) close(ctx context.Context) error {
+	ctx, cancel := background.Graced(ctx)
 	defer cancel()
-	_ = background.Wait(late, s.Conn()) // if ctx has ended, closeSession reports it
-
-	if awaitWork != nil {
-		s.e.endWork(late)
-		if !awaitWork(stopTime) {
-			s.e.cfg.log.Warn("closing a session although a function still runs under one of its grants", "session", s.ID())
-		}
-		late, cancel = background.Graced(ctx) // the cluster gets its own time
-		defer cancel()
-	}
-
-	err := s.e.closeSession(late)
+	_ = background.Wait(ctx, s.Conn()) // if ctx has ended, closeSession reports it
+	err := s.e.closeSession(ctx)
 	s.e.close()
 	if err != nil {
 		(*s.sendOff)()
@@ -131,7 +115,7 @@ func (s *Session) close(ctx context.Context, awaitWork func(time.Duration) bool)
 		select {
 		case <-(*s.sendOff)():
 		case <-time.After(farewellTime):
-		case <-late.Done():
+		case <-ctx.Done():
 		}
 	}
 	return err

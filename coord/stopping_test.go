@@ -229,10 +229,10 @@ func TestShutdownOfNestedSessions(t *testing.T) {
 		for range 100 {
 			c := cluster.Client(t)
 			lock.New(ok(c.Session(ctx))(t), "x").Do(ctx, func(held context.Context, _ coord.Token) error {
-				return queue.Keep(held, c.Keeper(nil), "x", func(job context.Context, _ *queue.Item) error {
+				return queue.Keep(held, c.Keeper(nil), "x", func(job context.Context, x *queue.Item) error {
 					go c.Shutdown(ctx)
 					<-job.Done()
-					return nil
+					return x.Ack(ctx)
 				})
 			})
 			c.Close()
@@ -241,5 +241,25 @@ func TestShutdownOfNestedSessions(t *testing.T) {
 				t.Fatalf("after Shutdown, the queue is %+v; want its item to be free", info)
 			}
 		}
+	})
+}
+
+// Shutdown keeps the locks of all sessions until the functions of each have returned.
+func TestShutdownKeepsOtherSessions(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, cluster *coordtest.Cluster) {
+		ctx, c := t.Context(), cluster.Client(t)
+		next := lock.New(ok(cluster.Client(t).Session(ctx))(t), "inner")
+
+		lock.New(ok(c.Session(ctx))(t), "outer").Do(ctx, func(held context.Context, _ coord.Token) error {
+			ok(lock.New(ok(c.Session(ctx))(t), "inner").Lock(ctx))(t)
+			go c.Shutdown(ctx)
+			<-held.Done()
+			time.Sleep(2 * time.Second)
+			if _, err := next.TryLock(ctx); !errors.Is(err, lock.ErrHeld) {
+				t.Errorf("TryLock while the function stops = %v, want ErrHeld", err)
+			}
+			return nil
+		})
+		ok(next.TryLock(ctx))(t)
 	})
 }

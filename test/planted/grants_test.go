@@ -28,7 +28,7 @@ func init() {
 			{"coord/deadline.go", `-min(l.ttl/6, stopTime)`, `0`},
 		}, "test/whole:TestHolders/program_is_cut_off"},
 		{"close-before-stop", "Shutdown frees a lock under a running function", []edit{
-			{"coord/session.go", `awaitWork(stopTime)`, `awaitWork(0)`},
+			{"coord/stopping.go", `Add(stopTime)`, `Add(0)`},
 		}, "test/whole:TestHolders/program_shuts"},
 		{"delay-kills-other-grants", "the end of a connection with a delayed lock ends the other grants of its lease", []edit{
 			{"fsm/claim.go", `return others || len(claimed) == 0`, `return len(claimed) == 0`},

@@ -51,33 +51,31 @@ func CountFunction(c recipe.Conn) (returned func(), _ error) {
 	if w.functions == 1 {
 		w.idle = make(chan struct{})
 	}
-	return func() { w.returned(c.Context()) }, nil
+	return w.returned, nil
 }
 
-// returned waits briefly for a Close in progress: until the session refuses requests, so that a job
-// which was cut short isn't acknowledged. The last function waits for the whole Close. Otherwise
-// its caller could end the process first, and the grants would stay until the session expires.
-func (w *Work) returned(session context.Context) {
+// returned lets the last function wait briefly for a Close in progress. Otherwise its caller could
+// end the process first, and the grants would stay until the session expires.
+func (w *Work) returned() {
 	w.mu.Lock()
 	w.functions--
-	closing, until := w.closed != nil, session.Done()
-	if w.functions == 0 {
+	last, closed := w.functions == 0, w.closed
+	if last {
 		close(w.idle)
-		until = w.closed
 	}
 	w.mu.Unlock()
 
-	if closing {
+	if last && closed != nil {
 		select {
-		case <-until:
+		case <-closed:
 		case <-time.After(grace):
 		}
 	}
 }
 
 // Closing announces a Close, which closes the channel when it returns. The result is nil if no
-// function runs. Otherwise it waits until all have returned, for a limited time.
-func (w *Work) Closing(closed <-chan struct{}) (await func(limit time.Duration) bool) {
+// function runs. Otherwise it is closed when all have returned.
+func (w *Work) Closing(closed <-chan struct{}) (idle <-chan struct{}) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
@@ -85,14 +83,5 @@ func (w *Work) Closing(closed <-chan struct{}) (await func(limit time.Duration) 
 	if w.functions == 0 {
 		return nil
 	}
-
-	idle := w.idle
-	return func(limit time.Duration) bool {
-		select {
-		case <-idle:
-			return true
-		case <-time.After(limit):
-			return false
-		}
-	}
+	return w.idle
 }

@@ -1,0 +1,69 @@
+package coord
+
+import (
+	"context"
+	"time"
+
+	"github.com/coord-kv/coord/coord/internal/background"
+)
+
+// stopFunctions precedes the end of sessions. It stops the functions that run under their grants,
+// and waits for them. The caller must close the sessions, and then call closed.
+//
+// All sessions take each step together, because a function may use several.
+func stopFunctions(ctx context.Context, sessions ...*Session) (closed func()) {
+	closing, closed := context.WithCancel(context.Background())
+	busy := map[*Session]<-chan struct{}{}
+	for _, s := range sessions {
+		if idle := background.WorkOf(s.e.life).Closing(closing.Done()); idle != nil {
+			busy[s] = idle
+		}
+	}
+	if len(busy) == 0 {
+		return closed
+	}
+
+	// First, so that a job which is cut short can't be acknowledged.
+	ctx, cancel := background.Graced(ctx)
+	defer cancel()
+	var drains []<-chan struct{}
+	for _, s := range sessions {
+		_ = background.Wait(ctx, s.Conn()) // if ctx has ended, closeSession reports it
+		drains = append(drains, s.e.refuseRequests())
+	}
+
+	for i, s := range sessions {
+		select {
+		case <-drains[i]:
+		case <-ctx.Done():
+		}
+		s.e.stopWork(ErrClosed)
+	}
+
+	limit := time.Now().Add(stopTime)
+	for s, idle := range busy {
+		select {
+		case <-idle:
+		case <-time.After(time.Until(limit)):
+		}
+		if isOpen(idle) {
+			s.e.cfg.log.Warn("closing a session although a function still runs under one of its grants", "session", s.ID())
+		}
+	}
+	return closed
+}
+
+// refuseRequests returns a channel that is closed when the earlier requests have been answered, or
+// e.work has ended. Keep-alives go on until closeSession.
+func (e *engine) refuseRequests() <-chan struct{} {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	drain := e.work
+	if e.p.bye == nil {
+		e.p.bye = &call{done: make(chan answer, 1)}
+		drain, e.p.drained = context.WithCancel(e.work)
+		e.signal()
+	}
+	return drain.Done()
+}
