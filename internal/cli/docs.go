@@ -164,7 +164,7 @@ func (m *markdown) commonFlags(root *cobra.Command) {
 
 var (
 	// programHelp matches the paragraphs that the commands that run a program share. The group is what the command can lose.
-	programHelp = regexp.MustCompile(`(?s)The program runs without a shell, in its own.*?If the (\w+) is lost.*?this one runs\), and:`)
+	programHelp = regexp.MustCompile(`(?s)The program runs without a shell, in its own.*?If the (\w+) is lost.*?may change\), and:`)
 	// programExits matches the exit codes that these commands share.
 	programExits = regexp.MustCompile(`Exit codes: that of the program; 128 plus [^;]+; 126 or 127 [^;]+;`)
 	// usualExits matches the exit codes of a command that has no others than those.

@@ -113,3 +113,18 @@ func TestContractOfOperator(t *testing.T) {
 	backup.says(123)
 	c.command("set", "/result", "x", "--fence", "term:"+election+"="+preferred.line()).says(0)
 }
+
+// TestContractOfNestedCommands: under two commands, a transaction with a key takes effect once, in
+// the session of either.
+func TestContractOfNestedCommands(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	script := run(t, []string{"COORD_ENDPOINTS=http://" + c.members[0].http, "COORD_TIMEOUT=" + slowest.String()}, "sh", "-ec", `
+		txn() { echo '{"ops":[{"op":"create","path":"/'$1'"}]}'; }
+		trap 'echo "exit code $?"' EXIT
+		for run in 1 2; do
+			txn inner | "$0" lock a --ttl 2m -- "$0" groups join g --ttl 2m -- "$0" txn --idempotency-key inner
+			txn outer | "$0" lock a --ttl 2m -- sh -c '"$0" lock b --ttl 2m -- env COORD_SESSION=$COORD_SESSION "$0" txn --idempotency-key outer' "$0"
+		done`, binary)
+	script.says("exit code 0")
+}

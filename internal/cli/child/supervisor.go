@@ -7,6 +7,8 @@ import (
 	"errors"
 	"os"
 	"os/signal"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -129,6 +131,8 @@ func (s *supervisor) start(p *plan) report {
 		if err != nil {
 			return report{Problem: "couldn't keep the session's secret: " + err.Error()}
 		}
+		// Of two entries, a program may take the first, which is that of an outer command.
+		env = slices.DeleteFunc(env, func(v string) bool { return strings.HasPrefix(v, p.SecretName+"=") })
 		env = append(env, p.SecretName+"="+name)
 	}
 	if s.until > 0 && clock() >= s.until-s.reserve {

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"net/url"
 	"os"
@@ -49,7 +50,8 @@ func (g Grants) Secret() string {
 
 // InheritedGrants reads COORD_GRANTS. It also returns the element of that session, or nil.
 func InheritedGrants(session string) (all []Grants, own *Grants) {
-	if json.Unmarshal([]byte(os.Getenv("COORD_GRANTS")), &all) != nil || len(all) == 0 {
+	text, _ := base64.RawURLEncoding.DecodeString(os.Getenv("COORD_GRANTS")) // an error leaves no valid JSON
+	if json.Unmarshal(text, &all) != nil || len(all) == 0 {
 		return nil, nil
 	}
 	if last := &all[len(all)-1]; last.SecretFile == "" {
@@ -67,8 +69,8 @@ func InheritedGrants(session string) (all []Grants, own *Grants) {
 	return all, own
 }
 
-// FormatGrants returns a value of COORD_GRANTS.
+// FormatGrants returns a value of COORD_GRANTS. It has no quotes, which a shell could remove.
 func FormatGrants(all []Grants) string {
 	b, _ := json.Marshal(all) // these types can always be encoded
-	return string(b)
+	return base64.RawURLEncoding.EncodeToString(b)
 }

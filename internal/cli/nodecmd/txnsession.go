@@ -85,7 +85,11 @@ func leaveSession(ctx context.Context, a *command.Invocation, w *command.WriteOp
 	seen := map[string]bool{} // a lock that was acquired again counts with its last token
 	for _, g := range slices.Backward(all) {
 		for _, l := range slices.Backward(g.Locks) {
-			if g.Endpoints != cluster || l.Name == "" || seen[l.Name] || command.HasReleaseMark(command.SessionSecret(g.Session), l.Token) {
+			if l.Name == "" || seen[l.Name] || command.HasReleaseMark(command.SessionSecret(g.Session), l.Token) {
+				continue
+			}
+			if g.Endpoints != cluster {
+				a.Note("%q doesn't fence the transaction, because its command has other endpoints", l.Name)
 				continue
 			}
 
@@ -140,6 +144,10 @@ func fenceOf(ctx context.Context, a *command.Invocation, session string, l comma
 // isOfOneRun reports whether the session in the environment was opened by coord locks acquire, or
 // by a command that runs a program.
 func isOfOneRun(session string) bool {
+	if _, own := command.InheritedGrants(session); own != nil {
+		return true
+	}
+
 	_, wrapped := os.LookupEnv("COORD_OUTER_SESSIONS")
 	secret, _ := os.ReadFile(os.Getenv("COORD_SESSION_SECRET_FILE")) // only such a command has the file
 	return session == os.Getenv("COORD_LOCK_SESSION") || (wrapped && command.SessionSecret(session) == strings.TrimSpace(string(secret)))
