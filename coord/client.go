@@ -59,20 +59,29 @@ func Dial(ctx context.Context, opts ...Option) (*Client, error) {
 
 // Close closes the connections of the Client and its sessions, and returns when their goroutines have ended. Sessions
 // that are still open expire after their timeout; Shutdown ends them at once. Waiting calls return ErrClosed.
-// A Shutdown in progress, or a Session.Close that waits for functions, gets up to 4 s to finish.
+// A Shutdown or Session.Close that waits for functions gets up to 4 s to finish.
 func (c *Client) Close() error {
 	c.mu.Lock()
-	sessions, closing := c.sessions, c.closing
-	c.sessions, c.closed = nil, true
+	sessions := slices.Clone(c.sessions)
+	c.closed = true
 	c.mu.Unlock()
 
-	limit := time.Now().Add(stopTime + time.Second)
-	for _, s := range sessions {
-		if closing || s.e.work.Err() != nil { // its Close is about to free the grants
-			_ = wakeup.Sleep(s.e.life, time.Until(limit))
-		}
+	// All refuse requests before one ends, because that may cut short a job of another.
+	abandoned := slices.DeleteFunc(slices.Clone(sessions), func(s *Session) bool { return s.e.isStopping() })
+	for _, s := range abandoned {
+		s.e.refuseRequests()
+	}
+	for _, s := range abandoned {
 		s.e.close()
 	}
+
+	// The Close of the others is about to free their grants.
+	limit := time.Now().Add(stopTime + time.Second)
+	for _, s := range sessions {
+		_ = wakeup.Sleep(s.e.life, time.Until(limit))
+		s.e.close()
+	}
+
 	c.e.close()
 	c.farewells.Wait()
 	c.cfg.http.CloseIdleConnections()

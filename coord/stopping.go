@@ -67,3 +67,10 @@ func (e *engine) refuseRequests() <-chan struct{} {
 	}
 	return drain.Done()
 }
+
+// isStopping reports whether refuseRequests was called, or the engine has ended.
+func (e *engine) isStopping() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.p.drained != nil || e.work.Err() != nil
+}

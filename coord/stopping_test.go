@@ -263,3 +263,86 @@ func TestShutdownKeepsOtherSessions(t *testing.T) {
 		ok(next.TryLock(ctx))(t)
 	})
 }
+
+// Close doesn't wait for a Shutdown that has no function to stop, and only waits for the cluster.
+func TestCloseAbortsShutdown(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, cluster *coordtest.Cluster) {
+		c := cluster.Client(t)
+		s := ok(c.Session(t.Context()))(t)
+		cluster.Kill(0)
+		go c.Shutdown(t.Context())
+		synctest.Wait()
+
+		go c.Close()
+		synctest.Wait()
+		if s.Context().Err() == nil {
+			t.Error("Close waits, and the session goes on")
+		}
+	})
+}
+
+// On a JSON connection, no response comes between a pong and the news of an earlier loss.
+func TestLossFollowsPongInJSON(t *testing.T) {
+	slowBubble(t, 1, 5e3, func(t *testing.T, cluster *coordtest.Cluster) { // 30 kB in JSON
+		const ping = 100
+		type message = map[string]any
+		ws := dialSlowly(t, cluster, "coord.v1.json")
+		download := func(first int) {
+			for id := first; id < first+50; id++ {
+				ws.WriteJSON(message{"id": id, "op": "get", "path": "/bulk/0"})
+			}
+		}
+
+		operator := cluster.Client(t)
+		go func() {
+			ws.WriteJSON(message{"id": 1, "op": "hello", "session": message{}})
+			ws.WriteJSON(message{"id": 2, "op": "lock", "name": "x"})
+			time.Sleep(time.Second)
+			download(3)
+			time.Sleep(time.Second)
+			if err := lock.Break(t.Context(), operator, "x", 0, "ann"); err != nil {
+				t.Error(err)
+			}
+			ws.WriteJSON(message{"id": ping, "op": "ping"})
+			time.Sleep(200 * time.Millisecond)
+			download(ping + 1)
+		}()
+
+		for confirmed := false; ; {
+			var got struct {
+				ID   int
+				Lock any
+			}
+			if err := ws.ReadJSON(&got); err != nil || (confirmed && got.Lock == nil) {
+				t.Fatalf("got response %d and the error %v, want the loss right after the pong", got.ID, err)
+			}
+			if got.Lock != nil {
+				return
+			}
+			confirmed = got.ID == ping
+		}
+	})
+}
+
+// Close acknowledges no job that the end of another session has cut short.
+func TestCloseOfNestedSessions(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, cluster *coordtest.Cluster) {
+		ctx, c := t.Context(), cluster.Client(t)
+		q := queue.New(cluster.Client(t), "x")
+		ok(q.Push(ctx, nil))(t)
+		first, slow := ok(c.Session(ctx))(t), ok(c.Session(ctx))(t)
+		x := ok(queue.New(ok(c.Session(ctx))(t), "x").Receive(ctx))(t)
+		context.AfterFunc(first.Context(), func() { x.Ack(ctx) })
+
+		lock.New(slow, "x").Do(ctx, func(held context.Context, _ coord.Token) error {
+			go slow.Close(ctx)
+			<-held.Done()
+			go c.Close()
+			time.Sleep(2 * time.Second)
+			return nil
+		})
+		if info := ok(q.Info(ctx))(t); info.Len != 1 {
+			t.Errorf("after Close, the queue is %+v; want its item to stay", info)
+		}
+	})
+}

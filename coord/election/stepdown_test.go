@@ -3,9 +3,12 @@ package election_test
 import (
 	"context"
 	"errors"
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/election"
 	"github.com/coord-kv/coord/coord/internal/clustertest"
 )
@@ -116,8 +119,11 @@ func TestStepDownIsNoBusyLoop(t *testing.T) {
 		ctx, cancel := context.WithTimeout(w.Context(), 2500*time.Millisecond)
 		defer cancel()
 
+		var log strings.Builder
+		client := w.Cluster.Client(w, coord.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+
 		terms := 0
-		election.Keep(ctx, w.Client.Keeper(nil), "boss", func(ctx context.Context, term *election.Term) error {
+		election.Keep(ctx, client.Keeper(nil), "boss", func(ctx context.Context, term *election.Term) error {
 			defer term.Resign(ctx)
 			terms++
 			if terms > 10 {
@@ -127,6 +133,11 @@ func TestStepDownIsNoBusyLoop(t *testing.T) {
 		})
 		if terms != 3 {
 			w.Errorf("Keep has begun %d terms, want 3", terms)
+		}
+
+		client.Close()
+		if !strings.Contains(log.String(), "campaigning again after Resign") {
+			w.Errorf("the log doesn't say why the function runs again:\n%s", &log)
 		}
 	})
 }
