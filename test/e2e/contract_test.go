@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // What TestContract in test/whole checks for programs, these tests check for the commands. They look only at what the commands
@@ -126,5 +128,17 @@ func TestContractOfNestedCommands(t *testing.T) {
 			txn inner | "$0" lock a --ttl 2m -- "$0" groups join g --ttl 2m -- "$0" txn --idempotency-key inner
 			txn outer | "$0" lock a --ttl 2m -- sh -c '"$0" lock b --ttl 2m -- env COORD_SESSION=$COORD_SESSION "$0" txn --idempotency-key outer' "$0"
 		done`, binary)
+	script.says("exit code 0")
+}
+
+// TestContractOfManyLocks: the tokens of a command fit neither one variable nor one header.
+func TestContractOfManyLocks(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	c := startCluster(t, 1)
+	script := run(t, []string{"COORD_ENDPOINTS=http://" + c.members[0].http, "COORD_TIMEOUT=" + slowest.String()}, "sh", "-c", `
+		echo '{"ops":[{"op":"create","path":"/n"}]}' | "$0" lock $(seq -f %0200g 500) --ttl 2m -- "$0" txn --idempotency-key k 2>&1
+		echo "exit code $?"`, binary)
+	script.says("only some of them fence")
 	script.says("exit code 0")
 }

@@ -130,7 +130,7 @@ type holderColumn struct {
 	isolated  *atomic.Pointer[process]
 
 	pastZxid string        // from before the holders began
-	exports  []subtreeFile // likewise
+	exports  []subtreeFile // from before the holders began
 }
 
 // begin returns when all holders work, and all successors wait.

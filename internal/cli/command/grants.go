@@ -69,6 +69,10 @@ func InheritedGrants(session string) (all []Grants, own *Grants) {
 	return all, own
 }
 
+// maxGrantsBytes is half of what Linux allows for a variable. That is still far more locks than
+// can fence one transaction.
+const maxGrantsBytes = 64 << 10
+
 // FormatGrants returns a value of COORD_GRANTS. It has no quotes, which a shell could remove.
 func FormatGrants(all []Grants) string {
 	b, _ := json.Marshal(all) // these types can always be encoded

@@ -402,6 +402,9 @@ func (w *WrapFlags) RunProgram(ctx context.Context, a *Invocation, s *coord.Sess
 	}
 	grants, _ := InheritedGrants("")
 	grants = append(grants, Grants{Session: s.ID(), Endpoints: strings.Join(a.Endpoints, ","), Locks: t.Locks})
+	for own := &grants[len(grants)-1]; len(own.Locks) > 0 && len(FormatGrants(grants)) > maxGrantsBytes; {
+		own.Locks = own.Locks[:len(own.Locks)/2]
+	}
 
 	began, reserve := time.Now(), min(w.grace, s.TTL()/3)
 	p, err := child.Start(child.Command{

@@ -35,7 +35,8 @@ An idempotency key belongs to the session of the transaction. But coord lock and
 each run. Under them, a transaction with --idempotency-key runs outside of the session, so that the next run finds the
 key. It fails once the session has ended. Besides --fence, it is fenced by the locks and leadership in its environment:
 those of the commands under which it runs, and those of an evaluated coord locks acquire in its session. A lock that the
-script has released, or that you may not read, doesn't count.
+script has released, or that you may not read, doesn't count. Beyond 4 KiB of names and tokens, the command leaves
+the other locks out, and says so.
 
 Exit code 4: a check or condition doesn't hold, and there is no "else", or a fence refuses the transaction. 3: a node
 doesn't exist, or the session has ended. In both cases nothing has changed, and the error names the cause.`,

@@ -63,6 +63,9 @@ func chooseSession(ctx context.Context, a *command.Invocation, w *command.WriteO
 // asGuard follows the id in Coord-Session if the key is to stay outside of the session.
 const asGuard = ";guard"
 
+// maxFenceBytes keeps the header of the tokens within the usual limits of members and proxies.
+const maxFenceBytes = 4096
+
 // leaveSession replaces the session of w by the fencing tokens of this process, which guard each
 // attempt but don't count for the key. If none belongs to the session, that stays as a guard.
 func leaveSession(ctx context.Context, a *command.Invocation, w *command.WriteOptions) error {
@@ -83,6 +86,7 @@ func leaveSession(ctx context.Context, a *command.Invocation, w *command.WriteOp
 
 	fenced := false
 	seen := map[string]bool{} // a lock that was acquired again counts with its last token
+grants:
 	for _, g := range slices.Backward(all) {
 		for _, l := range slices.Backward(g.Locks) {
 			if l.Name == "" || seen[l.Name] || command.HasReleaseMark(command.SessionSecret(g.Session), l.Token) {
@@ -91,6 +95,10 @@ func leaveSession(ctx context.Context, a *command.Invocation, w *command.WriteOp
 			if g.Endpoints != cluster {
 				a.Note("%q doesn't fence the transaction, because its command has other endpoints", l.Name)
 				continue
+			}
+			if len(w.Fence) > maxFenceBytes {
+				a.Note("this process has so many locks that only some of them fence the transaction; name those that must with --fence")
+				break grants
 			}
 
 			fence, err := fenceOf(ctx, a, g.Session, l)

@@ -309,8 +309,8 @@ COORD_SESSION and COORD_SESSION_SECRET. COORD_LOCK_SESSION marks a session that 
 COORD_SESSION_LOCKS lists its locks. A further lock has the ttl of that session, so leave out --ttl.
 Under coord lock and similar commands, the lock is added to COORD_GRANTS instead.
 
-Once that session has ended, the next lock gets a new one, unless the script would go on without another lock of the old
-one; then the command fails. A lock doesn't count if the script has released it or tried to, or now asks for it again.
+Once that session has ended, the next lock gets a new one. But the command fails if the script has lost a lock with the
+old session. A lock doesn't count if the script has released it or tried to, or now asks for it again.
 A request for a semaphore's slot doesn't replace a lost one, nor does a shared lock replace an exclusive one.
 A release is known while the lock's history has it.
 coord locks release also marks at least your last 1,000 attempts with empty files in $TMPDIR/coord-locks-UID. To get a
