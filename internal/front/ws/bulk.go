@@ -78,11 +78,14 @@ func (c *conn) newsFirst(q *queue) error {
 		pongs := slices.DeleteFunc(slices.Clone(q.answers), func(r *request) bool { return !isPong(r) })
 		q.answers = append(slices.DeleteFunc(q.answers, isPong), pongs...)
 	}
+	if !c.out.isCongested() {
+		return nil
+	}
 
 	// A Go holder watches a few types, without data. A second turn in this queue does no harm.
 	for _, w := range q.ready {
 		ofHolder := !w.data && w.state == nil && w.filter.Types != 0 && w.filter.Types != watch.Copy
-		if c.out.isCongested() && ofHolder && !w.postponed && w.await == nil {
+		if ofHolder && !w.postponed && w.await == nil {
 			if err := c.deliver(w); err != nil {
 				return err
 			}
