@@ -12,8 +12,8 @@ var languages = flag.Bool("languages", false, "test the libraries and examples i
 type language struct{ name, program, driver, example string }
 
 var allLanguages = []language{
-	{"python", "python3", "../../clients/python/tests/driver.py", "../../docs/examples/holder.py"},
-	{"node", "node", "../../clients/node/test/driver.js", "../../docs/examples/holder.mjs"},
+	{"python", "python3", "testdata/driver.py", "../../docs/examples/holder.py"},
+	{"node", "node", "testdata/driver.mjs", "../../docs/examples/holder.mjs"},
 }
 
 func needLanguages(t *testing.T) {

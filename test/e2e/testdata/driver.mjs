@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import process from "node:process";
 import { createInterface } from "node:readline";
 
-import { Client } from "../src/index.js";
+import { Client } from "../../../clients/node/src/index.js";
 
 const objects = new Map();
 const endings = new Map();
