@@ -3,13 +3,14 @@ import { ignoring, ours, problems } from "./errors.js";
 import { fences } from "./grant.js";
 import { Holder } from "./holder.js";
 import { PROCESS_NAME } from "./lease.js";
-import { elect, hold, keepRegistered, work } from "./recipes.js";
+import { elect, hold, keepRegistered, runOnce, work } from "./recipes.js";
 import { Settings } from "./settings.js";
 import { Transport } from "./transport.js";
 import { Turns } from "./turns.js";
-import { allow, checkTime, decodeData, demand, encodeData, escapeName } from "./values.js";
-import { escapePath, milliseconds, toBuffer, toJson, url } from "./values.js";
-import { events, liveConfig } from "./watch.js";
+import { allow, checkFunction, checkTime, decodeData, demand, duration, eager } from "./values.js";
+import { encodeData, escapeName, escapePath, milliseconds } from "./values.js";
+import { toBuffer, toJson, url } from "./values.js";
+import { liveConfig, watch } from "./watch.js";
 import { DATA_ROUTE, Writer } from "./writer.js";
 
 /** @import { Client as Api, ClientOptions, Grant } from "./index.js" */
@@ -28,6 +29,9 @@ export class Client {
   #transport;
   #writer;
   #turns = new Turns();
+  /** Workers and registrations, which bring in new work, and so end first. @type {Set<Holder>} */
+  #intake = new Set();
+  #closing = false;
 
   /** @param {ClientOptions} options */
   constructor(options = {}) {
@@ -36,8 +40,14 @@ export class Client {
   }
 
   /** @type {Api["close"]} */
-  close() {
-    return this.#transport.close();
+  async close() {
+    this.#closing = true;
+    const draining = [...this.#intake].map((holder) => holder.drain()).filter(Boolean);
+
+    // Without a drain, all blocks are signalled in one step. Otherwise a block around a worker
+    // could return in between, and count as finished.
+    if (draining.length) await Promise.all(draining);
+    await this.#transport.close();
   }
 
   /** @type {Api["get"]} */
@@ -105,38 +115,53 @@ export class Client {
     allow(options, "recursive", "signal");
     const target = url(`/v1/watch${escapePath(path)}`, { recursive: Boolean(options.recursive) });
     const first = await this.request("GET", url(target, { wait: "0s" }));
-    return events(this.#transport, `the watch of ${path}`, target, first, options.signal);
+    return watch(this.#transport, `the watch of ${path}`, target, first, options.signal);
   }
 
   /** @type {Api["lock"]} */
   async lock(name, use, options = {}) {
-    demand(typeof use === "function", "lock needs a function to run", use);
-    allow(options, "waitMs", "signal");
+    checkFunction("lock", use);
+    allow(options, "waitMs", "limit", "shared", "atLeastMs", "signal");
+    const { limit, shared = false, signal } = options;
     const wait = options.waitMs ?? Infinity;
     if (wait !== Infinity) checkTime("waitMs", wait, 0);
+    const validLimit = limit === undefined || (Number.isInteger(limit) && limit > 0);
+    demand(validLimit, "limit must be a whole number from 1", limit);
+    demand(typeof shared === "boolean", "shared must be true or false", shared);
 
-    const target = url(`/v1/locks/${escapeName(name)}`, { owner: PROCESS_NAME });
+    const target = url(`/v1/locks/${escapeName(name)}`, {
+      owner: PROCESS_NAME,
+      limit,
+      shared: shared || null,
+      at_least: duration("atLeastMs", options.atLeastMs),
+    });
     const request = { method: "POST", target, wait: LOCK_WAIT };
-    const holder = new Holder(this.#transport, `lock ${name}`, request, options.signal);
-    try {
-      return await hold(holder, name, use, wait);
-    } catch (error) {
-      if (ours(error).code === "closed") options.signal?.throwIfAborted();
-      throw error;
-    } finally {
-      await holder.close();
-    }
+    const holder = new Holder(this.#transport, `lock ${name}`, request, options);
+    const holding = hold(holder, { op: "holder", dir: name, shared, slots: limit }, use, wait);
+    return serveAbortable(holder, holding, signal);
+  }
+
+  /** @type {Api["once"]} */
+  async once(name, job, options) {
+    job = eager("once", job);
+    allow(options, "everyMs", "signal");
+    const every = duration("everyMs", options.everyMs);
+    demand(every, "everyMs must be the length of the period", options.everyMs);
+
+    const target = url(`/v1/once/${escapeName(name)}`, { every, owner: PROCESS_NAME });
+    const holder = new Holder(this.#transport, `job ${name}`, { method: "POST", target }, options);
+    return serveAbortable(holder, runOnce(holder, job), options.signal);
   }
 
   /** @type {Api["elect"]} */
   async elect(name, lead, options = {}) {
-    demand(typeof lead === "function", "elect needs a function to run", lead);
+    lead = eager("elect", lead);
     allow(options, "candidate", "value", "signal");
     const query = { candidate: options.candidate || PROCESS_NAME, value: options.value || null };
     const target = url(`/v1/elections/${escapeName(name)}`, query);
     const request = { method: "POST", target, wait: LOCK_WAIT };
-    const holder = new Holder(this.#transport, `election ${name}`, request, options.signal);
-    await elect(holder, name, lead).finally(() => holder.close());
+    const holder = new Holder(this.#transport, `election ${name}`, request, options);
+    await holder.serve(elect(holder, name, lead));
   }
 
   /** @type {Api["leader"]} */
@@ -154,12 +179,12 @@ export class Client {
     const target = `/v1/services/${escapeName(service)}/instances/${escapeName(id)}`;
     const request = { method: "PUT", target, body: toJson(fields) };
     const holder = new Holder(this.#transport, `${id} of service ${service}`, request);
-    try {
-      void keepRegistered(holder, await holder.acquire());
-    } catch (error) {
-      await holder.close();
-      throw error;
-    }
+    this.#addIntake(holder);
+
+    const first = holder.acquire();
+    const failed = () => {}; // the caller gets that error
+    void holder.serve(first.then((held) => keepRegistered(holder, held), failed));
+    await first;
     return { close: () => holder.close() };
   }
 
@@ -177,28 +202,38 @@ export class Client {
   async config(app, options = {}) {
     allow(options, "onChange");
     const { onChange = () => {} } = options;
-    demand(typeof onChange === "function", "onChange must be a function", onChange);
+    checkFunction("onChange", onChange);
     const target = `/v1/config/${escapeName(app)}`;
     return liveConfig(this.#transport, target, await this.request("GET", target), onChange);
   }
 
   /** @type {Api["push"]} */
   async push(queue, data, options = {}) {
-    allow(options, "fence");
+    allow(options, "delayMs", "priority", "fence");
+    const { delayMs, priority, ...guards } = options;
+    const query = { delay: duration("delayMs", delayMs), priority };
     const target = `/v1/queues/${escapeName(queue)}/items`;
-    return (await this.request("POST", target, { ...options, body: toBuffer(data) })).id;
+    return (await this.request("POST", target, { ...guards, query, body: toBuffer(data) })).id;
   }
 
   /** @type {Api["work"]} */
   async work(queue, job, options = {}) {
-    demand(typeof job === "function", "work needs a function to run", job);
-    allow(options, "signal");
+    job = eager("work", job);
+    allow(options, "drainMs", "signal");
+    checkTime("drainMs", options.drainMs ?? 0, 0);
+
     const target = `/v1/queues/${escapeName(queue)}/receive`;
-    const request = { method: "POST", target, wait: ITEM_WAIT };
-    const holder = new Holder(this.#transport, `queue ${queue}`, request, options.signal);
-    await work(holder, job)
-      .catch(ignoring("closed"))
-      .finally(() => holder.close());
+    const request = { method: "POST", target, wait: ITEM_WAIT, forItem: true };
+    const holder = new Holder(this.#transport, `queue ${queue}`, request, options);
+    this.#addIntake(holder);
+    await holder.serve(work(holder, job)).catch(ignoring("closed"));
+  }
+
+  /** @param {Holder} holder */
+  #addIntake(holder) {
+    this.#intake.add(holder);
+    holder.onCancel.add(() => this.#intake.delete(holder));
+    if (this.#closing) holder.cancel();
   }
 
   /** @type {Api["request"]} */
@@ -249,8 +284,22 @@ export class Client {
     } catch (error) {
       const { code, message } = ours(error);
       if (!held || code !== "stale_token" || problems.get(ours(error))?.operation) throw error;
-      held.lose(code, message);
-      throw held.signal.reason;
+      throw held.lose(code, message);
     }
+  }
+}
+
+/**
+ * Throws the reason of the program's signal if that has ended the recipe, as Node's own calls do.
+ * @template T @param {Holder} holder @param {Promise<T>} recipe @param {AbortSignal} [signal]
+ */
+async function serveAbortable(holder, recipe, signal) {
+  try {
+    return await holder.serve(recipe);
+  } catch (failure) {
+    const error = ours(failure);
+    if (error.code !== "closed" || !signal?.aborted) throw error;
+    if (error.cause !== signal.reason) holder.warnOfCause(error);
+    throw signal.reason;
   }
 }

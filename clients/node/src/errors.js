@@ -4,15 +4,19 @@ export class CoordError extends Error {
   /** @param {string} code @param {string} detail */
   constructor(code, detail, hint = "") {
     super(`${code}: ${detail}`);
-    this.name = new.target.name;
+    this.name = "CoordError"; // a bundler may rename the classes
     this.code = code;
     this.hint = hint;
   }
 }
 
-export class OutcomeUnknownError extends CoordError {}
+export class OutcomeUnknownError extends CoordError {
+  name = "OutcomeUnknownError";
+}
 
-export class GrantLostError extends CoordError {}
+export class GrantLostError extends CoordError {
+  name = "GrantLostError";
+}
 
 /** Errors after which another member, or a later attempt, may succeed. @type {WeakSet<Error>} */
 export const temporary = new WeakSet();

@@ -1,12 +1,14 @@
 // What a program holds, and how it learns of the loss.
+import { clearTimeout, now, setTimeout } from "./clock.js";
 import { GrantLostError } from "./errors.js";
-import { now } from "./scope.js";
 
 /** The locks and terms behind the grants that programs have. @type {WeakMap<object, Held>} */
 export const fences = new WeakMap();
 
 export class Held {
   fence = "";
+  attempted = false; // a block has begun, and wasn't interrupted by a stop
+  #lost = false;
   #controller = new AbortController();
   #deadline = Infinity;
   /** @type {NodeJS.Timeout | undefined} */
@@ -34,19 +36,54 @@ export class Held {
     return this.#controller.signal;
   }
 
+  /** An interrupted grant stays valid, so that no other holder begins while its block runs. */
+  get valid() {
+    if (now() >= this.#deadline) this.#expire();
+    return !this.#lost;
+  }
+
+  async signalled() {
+    const { signal } = this;
+    if (!signal.aborted) await new Promise((resolve) => signal.addEventListener("abort", resolve));
+  }
+
   /** @param {number} deadline */
   extend(deadline) {
-    if (this.signal.aborted) return;
+    if (!this.valid) return;
     this.#deadline = deadline;
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.#expire(), Math.max(deadline - now(), 0));
   }
 
-  /** @param {string} code @param {string} detail */
+  interrupt() {
+    if (this.signal.aborted) return;
+    this.attempted = false;
+    this.#abort("closed", "its function was told to stop");
+  }
+
+  /** Returns the signal's reason. @param {string} code @param {string} detail */
   lose(code, detail) {
+    this.#lost = true;
+    clearTimeout(this.#timer);
+    this.#abort(code, detail);
+    return this.#controller.signal.reason;
+  }
+
+  /** Copies the signal's reason, which the cause may itself refer to. @param {unknown} cause */
+  lossWith(cause) {
+    const { reason } = this.signal;
+    if (cause === reason) return reason;
+
+    const { code, message, hint } = reason;
+    const loss = new GrantLostError(code, message.replace(`${code}: `, ""), hint);
+    return Object.assign(loss, { cause });
+  }
+
+  /** @param {string} code @param {string} detail */
+  #abort(code, detail) {
+    if (this.#controller.signal.aborted) return;
     const hint = "Stop the work that needs it, and acquire it again.";
     detail = `lost ${this.what}: ${detail.replace(`${code}: `, "")}`;
-    clearTimeout(this.#timer);
     this.#controller.abort(new GrantLostError(code, detail, hint));
   }
 

@@ -1,151 +1,100 @@
-// The rules for holders, which are the same for locks, terms, instances and items.
-import { ours, temporary, unreachable } from "./errors.js";
+// The rules for holders, which are the same for locks, terms, runs, instances and items.
+import { inspect } from "node:util";
+import { now, within } from "./clock.js";
+import { CoordError, GrantLostError, ours, problems, temporary, unreachable } from "./errors.js";
 import { Held } from "./grant.js";
-import { ENDED, Lease } from "./lease.js";
-import { Backoff, Scope, now } from "./scope.js";
+import { GrantLease } from "./grantlease.js";
+import { ENDED } from "./lease.js";
+import { Backoff, Scope } from "./scope.js";
 import { PATIENCE } from "./transport.js";
 import { url } from "./values.js";
 
 /** @import { Request, Transport } from "./transport.js" */
 
-const VALID = 0.8; // share of the ttl for which a grant is relied on; the rest is the time to stop
-const RENEW_EVERY = 1000;
-const PROBE_EVERY = 6000; // longer than the poll of a worker, which needs no probe
-const GRACE = 250; // between the signal to stop and the release, if the work goes on
 const TAKEN = ["lock_held", "node_exists", "no_space", "quota_exceeded"];
 
-/** A lease for one grant at a time. Closing it also frees a grant that has never arrived. */
-class GrantLease extends Lease {
-  /** @type {Held | undefined} */
-  #held;
-  /** @type {{ member: number, checked: number } | undefined} */
-  #waiting;
-
-  /** @param {string} what @param {Request} request @param {number} patience */
-  async acquire(what, request, patience) {
-    const { transport, headers } = this;
-    const sent = now();
-    this.#waiting = { member: transport.member, checked: sent };
-    const response = await transport.send(this, { ...request, headers }, patience);
-    this.#waiting = undefined;
-    if (!response) {
-      await this.sleep(Math.max(sent + 1000 - now(), 0)); // if the poll has ended early
-      return undefined;
-    }
-
-    // A grant renews its lease, but all we know is that it came after the request.
-    const held = new Held(what, response);
-    if (now() - sent > this.ttl / 3) await this.#renew(held, patience);
-    else held.extend(sent + VALID * this.ttl);
-
-    this.#held = held;
-    this.users++;
-    this.check();
-    held.grant.check();
-    return held;
-  }
-
-  cancel() {
-    super.cancel();
-    if (!this.#held || this.#held.signal.aborted) return;
-    if (this.#held.response.ack) this.interruptedItem = this.#held.response.release;
-    this.#held.lose("closed", "its function has ended, or was told to stop");
-  }
-
-  /**
-   * A plain keep-alive wouldn't notice a broken lock.
-   * @param {Held} held @param {number} patience
-   */
-  async #renew(held, patience) {
-    const { lock, election, renew: target } = held.response;
-    const method = lock || election ? "POST" : "PUT";
-    const sent = now();
-    await this.transport.send(this, { method, target, headers: this.headers }, patience);
-    held.extend(sent + VALID * this.ttl);
-  }
-
-  async tend() {
-    let failures = 0;
-    while (await this.sleep(Math.min(100 * failures || RENEW_EVERY, RENEW_EVERY))) {
-      const [held, waiting] = [this.#held, this.#waiting];
-      const patience = PATIENCE + 500 * failures;
-      try {
-        if (held && !held.signal.aborted) {
-          await this.#renew(held, patience);
-        } else if (waiting && now() > waiting.checked + PROBE_EVERY) {
-          // A long wait keeps its place in line, but must notice a frozen member. This is no
-          // keep-alive: behind a proxy, only the lease's expiry reveals the freeze.
-          const probe = { method: "GET", target: this.path, headers: this.headers };
-          await this.transport.send(this, probe, patience, waiting.member);
-          waiting.checked = now();
-        }
-        failures = 0;
-      } catch (failure) {
-        const error = ours(failure);
-        const silent = ++failures >= 3 && error.code === "unreachable";
-        const stillWaiting = waiting && waiting === this.#waiting;
-        if (stillWaiting && (silent || ENDED.includes(error.code))) this.cancel();
-        else if (!temporary.has(error)) held?.lose(error.code, error.message);
-      }
-    }
-  }
-}
-
-/** Acquires one thing, as often as needed. After any trouble, it takes a new lease. */
+/**
+ * Acquires one thing, as often as needed. After any trouble, it takes a new lease.
+ *
+ * Cancelling ends its wait, and signals its block (the program's function). The lease is no child
+ * of this scope, because it must be renewed until the block has ended.
+ */
 export class Holder extends Scope {
   /** @type {GrantLease | undefined} */
   #lease;
   /** @type {GrantLease | undefined} */
   #previous;
+  #leftOver = false; // an earlier lease couldn't be closed
+  /** @type {{ held: Held, ended: Promise<void> } | undefined} */
+  #block;
+  /** @type {Promise<unknown> | undefined} */
+  #recipe;
+  /** @type {Promise<void> | undefined} */
+  #closed;
 
   /**
    * @param {Transport} transport @param {string} what @param {Request} request
-   * @param {AbortSignal} [signal]
+   * @param {{ signal?: AbortSignal, drainMs?: number }} options
    */
-  constructor(transport, what, request, signal) {
+  constructor(transport, what, request, { signal, drainMs = 0 } = {}) {
     super(transport.root, signal);
     this.transport = transport;
     this.what = what;
     this.request = request;
+    this.drainMs = drainMs;
     this.warn = transport.settings.warn;
     this.backoff = new Backoff(this, this.warn, what);
   }
 
+  /** Lets the holder end with its recipe. @template T @param {Promise<T>} recipe */
+  serve(recipe) {
+    this.#recipe = Promise.allSettled([recipe]);
+    return recipe.finally(() => void this.close());
+  }
+
+  /** Waits for a grant. @returns {Promise<Held>} */
   async acquire(wait = Infinity) {
-    const { timeout } = this.transport.settings;
     const began = now();
+    for (;;) {
+      const held = await this.ask(wait, began);
+      if (held) return held;
+    }
+  }
+
+  /** Asks for a grant, and returns null if the member responds without one. */
+  async ask(wait = 0, began = now()) {
+    const { timeout } = this.transport.settings;
+    const limit = began + Math.max(wait, timeout);
     let patience = PATIENCE;
     for (;;) {
       try {
-        const held = await this.#attempt(began + wait, patience);
+        const held = await this.#attempt(began + wait, limit, patience);
         this.backoff.reset();
-        if (held) return held;
+        return held;
       } catch (failure) {
-        await this.release();
+        await within(Math.max(limit - now(), 250), this.release()); // then only close waits for it
         this.check();
         let error = ours(failure);
         if (error.code === "closed") error = unreachable("the member doesn't respond");
 
         const outage = temporary.has(error) && this.transport.reached;
         const trouble = outage || ENDED.includes(error.code);
-        const limit = trouble ? Math.max(wait, timeout) : wait;
-        if (!(trouble || TAKEN.includes(error.code)) || now() >= began + limit) throw error;
+        const left = (trouble ? limit : began + wait) - now();
+        if (!(trouble || TAKEN.includes(error.code)) || left <= 0) throw error;
         patience = Math.min(1.5 * patience, Math.max(PATIENCE, timeout));
-        await this.backoff.wait(error);
+        await this.backoff.wait(error, left);
       }
     }
   }
 
-  /** @param {number} end @param {number} patience */
-  async #attempt(end, patience) {
-    if (!this.#lease) {
-      this.#lease = new GrantLease(this.transport, this, GRACE);
-      await this.#lease.open(this.transport.settings.sessionTtl);
-      void this.#lease.tend();
-      // Otherwise we would wait for our own old grant.
-      if (this.#previous?.leftOver) await this.#previous.release();
-    }
-    this.#lease.leave();
+  /**
+   * @param {number} end of the wait @param {number} limit of the retries in an outage
+   * @param {number} patience
+   */
+  async #attempt(end, limit, patience) {
+    this.check();
+    const lease = this.#lease ?? (await this.#open(limit));
+    this.check();
 
     let request = this.request;
     const left = Math.max(Math.ceil(end - now()), 0);
@@ -153,33 +102,141 @@ export class Holder extends Scope {
       const exact = left < 10_000 ? `${left}ms` : null; // the transport rounds up to whole seconds
       request = { ...request, target: url(request.target, { wait: exact }), wait: left };
     }
-    return this.#lease.acquire(this.what, request, patience);
+    patience = Math.min(patience, Math.max(limit - now() - (request.wait ?? 0), 1000));
+
+    const result = await lease.acquire(this.what, request, patience);
+    if (result instanceof Held) return result;
+    if (result?.state === "running" && this.#leftOver) {
+      throw unreachable(`can't tell if ${this.what} runs elsewhere, because a response was lost`);
+    }
+    return null;
+  }
+
+  /** @param {number} limit */
+  async #open(limit) {
+    const { sessionTtl, timeout } = this.transport.settings;
+    const end = () => Math.min(limit, now() + timeout);
+    const lease = (this.#lease = new GrantLease(this.transport));
+    await lease.open(sessionTtl, end());
+    void lease.tend();
+
+    // Otherwise we would wait for our own old grant.
+    if (this.#previous?.exists) await this.#previous.release(end());
+    this.#leftOver ||= Boolean(this.#previous?.exists);
+    return lease;
   }
 
   /**
-   * Sends the result of a job, through any outage. The item's token makes retries safe.
-   * @param {Request} request
+   * Runs a block. After the grant's signal, neither its result nor its error counts, because the
+   * signal may have cut the work short.
+   * @template T @param {Held} held @param {() => T | PromiseLike<T>} block
+   * @returns {Promise<{ value: T } | { error: unknown }>}
    */
-  async report(request) {
+  async run(held, block) {
+    this.check();
+    held.grant.check();
+    let end = () => {};
+    this.#block = { held, ended: new Promise((resolve) => (end = resolve)) };
+    held.attempted = true;
+
+    try {
+      const value = await block();
+      held.grant.check();
+      return { value };
+    } catch (error) {
+      if (held.signal.aborted) throw held.lossWith(error);
+      return { error };
+    } finally {
+      this.#block = undefined;
+      end();
+    }
+  }
+
+  /** Shows the cause of a loss that no caller gets, unless it only echoes the signal. */
+  warnOfCause(/** @type {Error} */ { cause }) {
+    const { name, code } = Object(cause);
+    const echo = name === "AbortError" || (cause instanceof CoordError && code === "closed");
+    if (cause && !echo) this.warn(`${this.what}: error after the signal: ${inspect(cause)}`);
+  }
+
+  /** Starts the one timeout that the last requests of a grant share, and returns its end. */
+  deadline() {
+    return this.#lease?.deadline() ?? now();
+  }
+
+  /**
+   * Sends the result of a job, through an outage. The grant's token makes retries safe.
+   * @param {Request} request @param {() => boolean} worthRetrying
+   */
+  async report(request, worthRetrying = () => true) {
+    const scope = new Scope(); // a stop mustn't drop the result of a finished job
+    const backoff = new Backoff(scope, this.warn, this.what);
+    const longest = Math.max(PATIENCE, this.transport.settings.timeout);
+    const left = () => (this.cancelled ? this.deadline() - now() : longest);
     request.headers = this.#lease?.headers;
-    for (let failures = 0; ; failures++) {
+
+    let inDoubt = false;
+    for (let patience = PATIENCE; ; patience += 1000) {
       try {
-        await this.transport.send(new Scope(), request, PATIENCE + 1000 * Math.min(failures, 8));
+        await this.transport.send(scope, request, Math.min(patience, Math.max(left(), 100)));
         return;
       } catch (failure) {
         const error = ours(failure);
-        if (failures && error.code === "not_holder") return; // the response to an attempt was lost
-        if (!temporary.has(error) || this.cancelled) throw error;
-        await this.backoff.wait(error);
+        if (inDoubt && error.code === "not_holder") return; // the response to an attempt was lost
+        if (!temporary.has(error) || left() <= 0 || !worthRetrying()) throw error;
+        inDoubt ||= problems.get(error)?.outcome === "unknown";
+        await backoff.wait(error, left());
       }
     }
   }
 
+  /** Closes the lease, or waits for a release that has begun. */
   async release() {
     const lease = this.#lease;
     this.#lease = undefined;
-    lease?.leave();
-    await lease?.close();
     if (lease?.path) this.#previous = lease;
+    await (lease ?? this.#previous)?.close();
+  }
+
+  /** A job that ran under a lost grant mustn't overlap the next holder. @param {unknown} reason */
+  abort(reason) {
+    if (reason instanceof GrantLostError) this.cancel();
+    else void this.drain();
+  }
+
+  /** Cancels once the block has had its drain. It returns a promise only if that needs a wait. */
+  drain() {
+    const block = this.#block;
+    if (!block || !this.drainMs) return this.cancel();
+
+    const over = Promise.race([block.ended, block.held.signalled()]);
+    return within(this.drainMs, over).then(() => this.cancel());
+  }
+
+  cancel() {
+    super.cancel();
+    if (this.#block) return this.#block.held.interrupt();
+
+    this.deadline();
+    void this.#lease?.stopWaiting();
+  }
+
+  close() {
+    this.cancel();
+    this.#closed ??= this.#close();
+    return this.#closed;
+  }
+
+  async #close() {
+    const { grace } = this.transport.settings;
+    const block = this.#block;
+    if (!block || (await within(grace, block.ended))) {
+      await this.#recipe; // it starts no further block
+    } else {
+      this.warn(`releasing ${block.held.what}, whose function still runs after graceMs (${grace})`);
+    }
+
+    await this.release();
+    await super.close();
   }
 }

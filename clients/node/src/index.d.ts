@@ -5,7 +5,11 @@ import type { SecureContextOptions } from "node:tls";
 export class Client {
   constructor(options?: ClientOptions);
 
-  /** Tells all holders to stop, waits up to 250 ms for them, and releases everything. */
+  /**
+   * Ends registrations and workers, and waits for the jobs that have a `drainMs`. Then it signals
+   * all grants, and releases each when its function has ended, or after `graceMs`. A function that
+   * awaits this call under a grant waits out these limits.
+   */
   close(): Promise<void>;
 
   /** Reads a node, or returns null if it doesn't exist. */
@@ -50,8 +54,28 @@ export class Client {
   lock<T>(
     name: string,
     use: (grant: Grant) => T | PromiseLike<T>,
-    options?: { waitMs?: number; signal?: AbortSignal },
+    options?: {
+      waitMs?: number;
+      /** Makes the lock a semaphore with this many holders. All must give the same number. */
+      limit?: number;
+      /** Holds the lock together with others that set this option. */
+      shared?: boolean;
+      /** How long an exclusive lock stays taken, even if `use` ends sooner. */
+      atLeastMs?: number;
+      /** Ends the wait, or signals the grant. The lock is held until `use` has ended. */
+      signal?: AbortSignal;
+    },
   ): Promise<T>;
+
+  /**
+   * Runs `job` and returns true, unless it runs elsewhere or has run in this period, which begins
+   * with the run. After an error of the job, or a GrantLostError, the next caller runs it again.
+   */
+  once(
+    name: string,
+    job: (run: Run) => unknown,
+    options: { everyMs: number; signal?: AbortSignal },
+  ): Promise<boolean>;
 
   /** Calls `lead` in each term, until it returns as the leader, or `signal` or the client ends. */
   elect(
@@ -75,14 +99,23 @@ export class Client {
   /** Reads a configuration, and follows it. */
   config(app: string, options?: { onChange?(values: Config["values"]): unknown }): Promise<Config>;
 
-  /** Adds an item to a queue, and returns its id. */
-  push(queue: string, data: Data, options?: { fence?: Grant }): Promise<string>;
+  /** Adds an item to a queue, and returns its id. `priority` is 0 to 99; the highest is first. */
+  push(
+    queue: string,
+    data: Data,
+    options?: { delayMs?: number; priority?: number; fence?: Grant },
+  ): Promise<string>;
 
   /** Calls `job` for each item until `signal` or the client ends. An error fails the attempt. */
   work(
     queue: string,
     job: (item: Item) => unknown,
-    options?: { signal?: AbortSignal },
+    options?: {
+      /** How long a job may go on at a stop before it is signalled; 0 by default. */
+      drainMs?: number;
+      /** Stops this worker. The signal of a grant does so without a drain. */
+      signal?: AbortSignal;
+    },
   ): Promise<void>;
 
   /** Calls any route, by its percent-encoded path. Returns parsed JSON, a Buffer or null. */
@@ -102,6 +135,8 @@ export interface ClientOptions {
   timeoutMs?: number;
   /** How long grants outlive a crashed program; 15,000 by default. */
   sessionTtlMs?: number;
+  /** How long `close` waits for a signalled function before it releases; 3,000 by default. */
+  graceMs?: number;
   /** Gets the failures that no caller can get; console.warn by default. */
   onWarning?: (message: string) => void;
 }
@@ -119,6 +154,15 @@ interface Held {
 export interface Grant extends Held {
   /** Keeps an Item from passing as a fence. */
   readonly attempts?: never;
+  /** Does the same for a Run. */
+  readonly [isRun]?: never;
+}
+
+declare const isRun: unique symbol;
+
+/** A run of a job of `once`. It isn't a fence. */
+export interface Run extends Held {
+  readonly [isRun]?: true;
 }
 
 /** An item of a queue. `attempts` counts its deliveries, including this one. */
@@ -166,7 +210,10 @@ export class CoordError extends Error {
 /** The write may have taken effect, or may still do so. */
 export class OutcomeUnknownError extends CoordError {}
 
-/** The lock, term or item has ended, or may be about to. Stop the work that needs it. */
+/**
+ * The lock, term, run or item has ended, or may be about to. Stop the work that needs it. If your
+ * function has thrown another error after the signal, that error is the `cause`.
+ */
 export class GrantLostError extends CoordError {}
 
 type Data = string | Uint8Array;

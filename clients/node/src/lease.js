@@ -1,7 +1,8 @@
 // Opening and closing a lease.
 import { hostname } from "node:os";
-import { ours } from "./errors.js";
-import { Scope, now } from "./scope.js";
+import { now } from "./clock.js";
+import { ignoring, ours } from "./errors.js";
+import { Scope } from "./scope.js";
 import { milliseconds, toJson } from "./values.js";
 
 export const ENDED = ["session_expired", "no_session", "not_holder"];
@@ -12,21 +13,17 @@ export class Lease extends Scope {
   ttl = 0;
   /** @type {Record<string, string>} */
   headers = {};
-  users = 0; // blocks or writes that rely on the lease
-  interruptedItem = ""; // URL of its release
-  leftOver = false; // it couldn't be closed
-  #grace = new Scope();
+  exists = false; // it was opened, and no member has confirmed its end
+  users = 0; // writes that rely on the lease
+  #inUse = new Scope();
+  #deadline = 0;
   /** @type {Promise<void> | undefined} */
   #closed;
 
-  /**
-   * @param {import("./transport.js").Transport} transport @param {Scope} parent
-   * @param {number} graceMs how long closing waits for the users
-   */
-  constructor(transport, parent, graceMs) {
+  /** @param {import("./transport.js").Transport} transport @param {Scope} [parent] */
+  constructor(transport, parent) {
     super(parent);
     this.transport = transport;
-    this.graceMs = graceMs;
   }
 
   /**
@@ -36,6 +33,7 @@ export class Lease extends Scope {
   async open(ttl, end) {
     const body = toJson({ ttl: `${Math.ceil(ttl)}ms`, name: PROCESS_NAME });
     const it = await this.transport.call(this, { method: "POST", target: "/v1/leases", body }, end);
+    this.exists = true;
     this.path = `/v1/leases/${it.id}`;
     this.headers = { "coord-session": it.id, "coord-session-secret": it.secret };
     this.ttl = milliseconds(it.ttl); // the cluster's limits may have changed it
@@ -43,7 +41,12 @@ export class Lease extends Scope {
 
   leave() {
     if (this.users) this.users--;
-    if (!this.users && this.cancelled) this.#grace.cancel();
+    if (!this.users && this.cancelled) this.#inUse.cancel();
+  }
+
+  /** Returns when closing gives up: one timeout after the first call. */
+  deadline() {
+    return (this.#deadline ||= now() + this.transport.settings.timeout);
   }
 
   close() {
@@ -53,26 +56,32 @@ export class Lease extends Scope {
   }
 
   async #close() {
-    if (this.users) await this.#grace.sleep(this.graceMs);
-    await this.release();
+    const end = this.deadline();
+    if (this.users) await this.#inUse.sleep(end - now());
+    if (this.exists) await this.release(end);
     await super.close();
   }
 
-  async release() {
-    const end = now() + this.transport.settings.timeout;
-    // Closing the lease alone would cost the item an attempt.
-    if (this.interruptedItem) await this.#end("POST", this.interruptedItem, end);
-    if (this.path) await this.#end("DELETE", this.path, end);
-  }
-
-  /** @param {string} method @param {string} target @param {number} end */
-  async #end(method, target, end) {
+  /** @param {number} end */
+  async release(end) {
     try {
-      await this.transport.call(new Scope(), { method, target, headers: this.headers }, end);
+      await this.delete(end).catch(ignoring(...ENDED));
+      this.exists = false;
     } catch (error) {
-      if (ENDED.includes(ours(error).code)) return;
-      this.leftOver = true;
       this.transport.settings.warn(`a lease is left to expire: ${ours(error).message}`);
     }
+  }
+
+  /** @param {number} end */
+  async delete(end) {
+    await this.call("DELETE", this.path, end);
+  }
+
+  /**
+   * Makes a call in the lease's session, also after the lease is cancelled.
+   * @param {string} method @param {string} target @param {number} end @param {Buffer} [body]
+   */
+  call(method, target, end, body) {
+    return this.transport.call(new Scope(), { method, target, body, headers: this.headers }, end);
   }
 }

@@ -1,46 +1,44 @@
-// Locks, elections, workers and registrations: when a program's code runs under a grant.
-import { once } from "node:events";
+// Locks, elections, runs, workers and registrations: when a program's code runs under a grant.
 import { inspect } from "node:util";
-import { CoordError, GrantLostError, ours, temporary } from "./errors.js";
+import { GrantLostError, ours, temporary } from "./errors.js";
 import { fences } from "./grant.js";
+import { ENDED } from "./lease.js";
+import { Scope } from "./scope.js";
 import { decodeData, escapeName, toJson, url } from "./values.js";
 
 /** @import { Held } from "./grant.js" */
 /** @import { Holder } from "./holder.js" */
-/** @import { Grant, Item } from "./index.js" */
+/** @import { Grant, Item, Run } from "./index.js" */
 
-/** Node's own functions report an aborted signal with an error of their own. @param {any} error */
-const isAbort = (error) => error?.name === "AbortError";
+/** @param {unknown} error */
+const summary = (error) => Buffer.from(inspect(error).split("\n")[0]).toString("utf8", 0, 256);
 
 /**
  * @template T
- * @param {Holder} holder @param {string} name @param {(grant: Grant) => T | PromiseLike<T>} use
+ * @param {Holder} holder
+ * @param {{ op: "holder" | "term", dir: string, shared?: boolean, slots?: number }} check
+ *   the operation that confirms the grant
+ * @param {(grant: Grant) => T | PromiseLike<T>} use
  */
-export async function hold(holder, name, use, wait = Infinity) {
+export async function hold(holder, check, use, wait = Infinity) {
   const held = await holder.acquire(wait);
-  const { grant, response } = held;
-  held.fence = `${response.term ? "term:" : ""}${escapeName(name)}=${grant.token}`;
+  const { grant } = held;
+  held.fence = `${check.op === "term" ? "term:" : ""}${escapeName(check.dir)}=${grant.token}`;
   fences.set(grant, held);
 
   try {
-    const result = await use(grant);
-    grant.check();
+    const outcome = await holder.run(held, () => use(grant));
+    if ("error" in outcome) throw outcome.error;
 
     // An operator may have broken the lock since the last renewal. A release would tell as well,
     // but its retry can't tell that from its own first attempt.
-    const check = { op: response.term ? "term" : "holder", dir: name, token: grant.token };
-    const request = { method: "POST", target: "/v1/txn", body: toJson({ checks: [check] }) };
-    await holder.transport.call(holder, request).catch(({ code, message }) => {
-      if (code === "stale_token") {
-        held.lose(code, message);
-        grant.check();
-      }
-      if (code !== "closed") holder.warn(`can't tell if ${held.what} was broken: ${message}`);
+    const body = toJson({ checks: [{ ...check, token: grant.token }] });
+    const request = { method: "POST", target: "/v1/txn", body };
+    await holder.transport.call(new Scope(), request, holder.deadline()).catch((error) => {
+      if (error.code === "stale_token") throw held.lose(error.code, error.message);
+      holder.warn(`can't tell if ${held.what} was broken: ${error.message}`);
     });
-    return result;
-  } catch (error) {
-    if (isAbort(error)) grant.check();
-    throw error;
+    return outcome.value;
   } finally {
     await holder.release();
   }
@@ -51,17 +49,46 @@ export async function elect(holder, name, lead) {
   while (!holder.cancelled) {
     let led = false;
     try {
-      await hold(holder, name, (grant) => {
+      await hold(holder, { op: "term", dir: name }, (grant) => {
         led = true;
         return lead(grant);
       });
       return;
     } catch (failure) {
       const error = ours(failure);
-      const ended = led && (temporary.has(error) || error instanceof GrantLostError);
-      if (!ended && !holder.cancelled) throw error;
+      const ended = error instanceof GrantLostError || (led && temporary.has(error));
+      const stopped = holder.cancelled && !led;
+      if (!ended && !stopped) throw error;
+      holder.warnOfCause(error);
       await holder.backoff.wait(error);
     }
+  }
+}
+
+/** @param {Holder} holder @param {(run: Run) => unknown} job */
+export async function runOnce(holder, job) {
+  const held = await holder.ask();
+  try {
+    if (!held) return false;
+    const outcome = await holder.run(held, () => job(held.grant));
+    const failed = "error" in outcome;
+
+    let target = held.response.release;
+    if (failed) target = url(target.replace("/end?", "/fail?"), { status: summary(outcome.error) });
+    holder.deadline();
+    try {
+      await holder.report({ method: "POST", target }, () => held.valid);
+    } catch (failure) {
+      const error = ours(failure);
+      if (!failed && ENDED.includes(error.code)) throw held.lose(error.code, error.message);
+      if (!failed && !temporary.has(error)) throw error;
+      holder.warn(`${held.what} may run again, because its end wasn't confirmed: ${error.message}`);
+    }
+
+    if (failed) throw outcome.error;
+    return true;
+  } finally {
+    await holder.release();
   }
 }
 
@@ -69,51 +96,36 @@ export async function elect(holder, name, lead) {
 export async function work(holder, job) {
   for (;;) {
     const held = await holder.acquire();
+    const { id, data = Buffer.alloc(0), attempts, ack } = decodeData(held.response);
+    const item = Object.assign(held.grant, { id, data, attempts });
     try {
-      // A refused report is no interruption: the item ends first, so that its attempt counts.
-      const report = await run(holder, held, job);
-      await holder.report(report).finally(() => held.lose("closed", "its job has ended"));
-    } catch (error) {
+      const outcome = await holder.run(held, () => job(item));
+      if ("error" in outcome) {
+        holder.warn(`${held.what} has failed: ${inspect(outcome.error)}`);
+        const target = url(ack.replace("?", "/fail?"), { reason: summary(outcome.error) });
+        await holder.report({ method: "POST", target });
+      } else {
+        await holder.report({ method: "DELETE", target: ack });
+      }
+      held.lose("closed", "its job has ended");
+    } catch (failure) {
       await holder.release();
-      holder.check();
-      holder.warn(`${held.what} may be delivered again: ${ours(error).message}`);
+      const error = ours(failure);
+      holder.warnOfCause(error);
+      if (held.attempted) holder.warn(`${held.what} may be delivered again: ${error.message}`);
     }
   }
 }
 
-/**
- * Runs a job, and returns the request that reports its result.
- * @param {Holder} holder @param {Held} held @param {(item: Item) => unknown} job
- */
-async function run(holder, held, job) {
-  const { id, data = Buffer.alloc(0), attempts, ack } = decodeData(held.response);
-  let report = { method: "DELETE", target: ack };
-  try {
-    await job(Object.assign(held.grant, { id, data, attempts }));
-  } catch (error) {
-    if (isAbort(error) || error instanceof CoordError) held.grant.check();
-    holder.warn(`${held.what} has failed: ${inspect(error)}`);
-    const reason = Buffer.from(inspect(error).split("\n")[0]).toString("utf8", 0, 256);
-    report = { method: "POST", target: url(ack.replace("?", "/fail?"), { reason }) };
-  }
-
-  held.grant.check(); // a job that has seen the loss returns with its work undone
-  return report;
-}
-
-/** @param {Holder} holder @param {Held | undefined} held */
-export async function keepRegistered(holder, held) {
-  while (held || !holder.cancelled) {
+/** @param {Holder} holder @param {Held | undefined} first */
+export async function keepRegistered(holder, first) {
+  while (!holder.cancelled) {
     try {
-      if (!held) {
-        held = await holder.acquire();
-        holder.warn(`registered ${holder.what} again`);
-      }
-      const { signal } = held;
-      if (!signal.aborted) await once(signal, "abort");
-      signal.throwIfAborted();
+      const held = first ?? (await holder.acquire());
+      if (!first) holder.warn(`registered ${holder.what} again`);
+      await holder.run(held, () => held.signalled());
     } catch (error) {
-      held = undefined;
+      first = undefined;
       await holder.release();
       await holder.backoff.wait(ours(error));
     }

@@ -1,7 +1,29 @@
-// Cancellation: a client, its recipes and their leases form a tree that ends from the top.
+// Cancellation: a client, its recipes and its watches form a tree that ends from the top.
+import { clearTimeout, setTimeout } from "./clock.js";
 import { CoordError } from "./errors.js";
 
-export const now = () => performance.now();
+/**
+ * The scopes of a signal share one listener, because Node warns of a leak at eleven.
+ * @type {WeakMap<AbortSignal, Set<Scope>>}
+ */
+const listening = new WeakMap();
+
+/** @this {AbortSignal} */
+function abortScopes() {
+  for (const scope of listening.get(this) ?? []) scope.abort(this.reason);
+}
+
+/** Returns the function that stops listening. @param {AbortSignal} signal @param {Scope} scope */
+function listen(signal, scope) {
+  const scopes = listening.get(signal) ?? new Set();
+  if (!scopes.size) signal.addEventListener("abort", abortScopes);
+  listening.set(signal, scopes.add(scope));
+
+  return () => {
+    scopes.delete(scope);
+    if (!scopes.size) signal.removeEventListener("abort", abortScopes);
+  };
+}
 
 export class Scope {
   cancelled = false;
@@ -13,18 +35,22 @@ export class Scope {
 
   /** @param {Scope} [parent] @param {AbortSignal} [signal] */
   constructor(parent, signal) {
-    const cancel = () => this.cancel();
-    signal?.addEventListener("abort", cancel);
+    const stopListening = signal && listen(signal, this);
     if (parent) parent.#children.add(this);
     this.cancelled = Boolean(parent?.cancelled || signal?.aborted);
     this.#detach = () => {
-      signal?.removeEventListener("abort", cancel);
+      stopListening?.();
       if (parent) parent.#children.delete(this);
     };
   }
 
   check() {
     if (this.cancelled) throw new CoordError("closed", "the client is closed", "Create a new one.");
+  }
+
+  /** Reacts to the program's signal. @type {(reason: unknown) => void} */
+  abort() {
+    this.cancel();
   }
 
   /** Tells the work to stop, but releases nothing. */
@@ -72,9 +98,10 @@ export class Backoff {
   }
 
   /** @param {CoordError} error */
-  async wait({ code, message }) {
+  async wait({ code, message }, atMost = Infinity) {
     if (code !== this.#code && code !== "lock_held" && !this.scope.cancelled) this.warn(message);
     this.#code = code;
-    await this.scope.sleep(Math.min(50 * 2 ** this.#failures++, 1000) * (1 + Math.random()));
+    const pause = Math.min(50 * 2 ** this.#failures++, 1000) * (1 + Math.random());
+    await this.scope.sleep(Math.min(pause, atMost));
   }
 }

@@ -3,6 +3,7 @@ import { existsSync, readFileSync, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { createSecureContext } from "node:tls";
+import { inspect } from "node:util";
 import { allow, checkTime, demand } from "./values.js";
 
 const ENDPOINT = /^(https?):\/\/(?:([\w.-]+)|\[([\da-f:.]+)\])(?::(\d+))?((?:\/[\w.~%@+=-]+)*)$/i;
@@ -12,14 +13,17 @@ const TOKEN = /^coord-[\w-]{43}$/;
 export class Settings {
   /** @param {import("./index.js").ClientOptions} options */
   constructor(options) {
-    allow(options, "endpoints", "token", "tls", "timeoutMs", "sessionTtlMs", "onWarning");
-    const { timeoutMs = 10_000, sessionTtlMs = 15_000, onWarning = console.warn } = options;
+    allow(options, "endpoints", "token", "tls", "timeoutMs", "sessionTtlMs", "graceMs", "onWarning");
+    const { timeoutMs = 10_000, sessionTtlMs = 15_000, graceMs = 3000 } = options;
+    const { onWarning = console.warn } = options;
     checkTime("timeoutMs", timeoutMs, 100);
     checkTime("sessionTtlMs", sessionTtlMs, 100);
+    checkTime("graceMs", graceMs, 0);
     demand(typeof onWarning === "function", "onWarning must be a function", onWarning);
     this.timeout = timeoutMs;
     this.sessionTtl = sessionTtlMs;
-    this.warn = (/** @type {string} */ message) => onWarning(`coord: ${message}`);
+    this.grace = graceMs;
+    this.warn = (/** @type {string} */ message) => void warn(onWarning, `coord: ${message}`);
 
     const token = options.token || process.env.COORD_TOKEN?.trim();
     this.tokenFile = token ? "" : pathIn("COORD_TOKEN_FILE");
@@ -67,6 +71,18 @@ export class Settings {
       this.warn(`${problem}; the previous files stay in use`);
     }
     return this.context;
+  }
+}
+
+/**
+ * A failing logger must end neither a worker nor a release.
+ * @param {(message: string) => unknown} onWarning @param {string} message
+ */
+async function warn(onWarning, message) {
+  try {
+    await onWarning(message);
+  } catch (error) {
+    process.emitWarning(message, { detail: `onWarning has failed: ${inspect(error)}` });
   }
 }
 

@@ -1,8 +1,9 @@
 // Requests over HTTP: connections, the change of members, and retries.
+import { now } from "./clock.js";
 import { CoordError, OutcomeUnknownError, ours } from "./errors.js";
 import { problems, temporary, unreachable } from "./errors.js";
 import { Pool } from "./pool.js";
-import { Scope, now } from "./scope.js";
+import { Scope } from "./scope.js";
 
 /** @import * as http from "node:http" */
 
@@ -18,6 +19,8 @@ const MEMBER_HEADER = "coord-max-state-version"; // tells raw data from the page
  * @property {Record<string, string>} [headers]
  * @property {number} [wait] milliseconds for which the member may hold back its response
  * @property {boolean} [writes] it matters whether, and how often, it takes effect
+ * @property {boolean} [renews] it keeps a grant alive
+ * @property {boolean} [forItem] it may claim an item of a queue
  */
 
 export class Transport {
@@ -29,7 +32,7 @@ export class Transport {
   /** @param {import("./settings.js").Settings} settings */
   constructor(settings) {
     this.settings = settings;
-    this.#pools = settings.endpoints.map(({ secure }) => new Pool(settings, secure));
+    this.#pools = settings.endpoints.map((endpoint) => new Pool(settings, endpoint));
   }
 
   /** Tries the members in turn until `end`. @param {Scope} scope @param {Request} request */
@@ -96,8 +99,8 @@ export class Transport {
    * @param {Scope} scope @param {Request} request @param {number} patience @param {number} member
    * @returns {Promise<[http.IncomingMessage, Buffer]>}
    */
-  async #exchange(scope, { method, target, body, wait = 0, ...request }, patience, member) {
-    const { whole, host, port, prefix } = this.settings.endpoints[member];
+  #exchange(scope, { method, target, body, wait = 0, ...request }, patience, member) {
+    const { host, port, prefix } = this.settings.endpoints[member];
     const [path] = target.split("?");
     const headers = { ...request.headers };
     if (this.settings.authorization) headers.authorization ??= this.settings.authorization;
@@ -108,38 +111,13 @@ export class Transport {
     if (/%|\/\/|\/\./.test(path)) headers["x-coord-path"] = path;
 
     const { timeout } = this.settings;
-    /** @param {NodeJS.ErrnoException} error @param {boolean} sent */
-    const failed = (error, sent) => unreachable(`${whole}: ${error.message || error.code}`, sent);
-    const options = { host, port, method, headers, path: prefix + target };
-    const outgoing = await this.#pools[member]
-      .take(options, Math.min(patience, Math.max(PATIENCE, timeout / 2)))
-      .catch((error) => Promise.reject(error instanceof TypeError ? error : failed(error, false)));
-    if (scope.cancelled) outgoing.destroy();
-    scope.check();
-    if (outgoing.destroyed) throw unreachable(`${whole}: the connection was closed`);
-
-    return new Promise((resolve, reject) => {
-      const fail = (/** @type {Error} */ error) => reject(failed(error, true));
-      const abort = () => outgoing.destroy(new Error("no response in time"));
-      const upload = timeout * Math.min((body?.length ?? 0) / LARGE_BODY, 1);
-      const silence = patience + 1000 * Math.ceil(wait / 1000) + upload;
-      // After a blocked event loop, timers run before the responses that have come meanwhile.
-      const timer = setTimeout(() => setImmediate(abort), silence);
-
-      scope.onCancel.add(abort);
-      outgoing.on("error", fail).on("close", () => {
-        clearTimeout(timer);
-        scope.onCancel.delete(abort);
-      });
-      outgoing.on("response", (response) => {
-        const chunks = /** @type {Buffer[]} */ ([]);
-        response.on("error", fail).on("end", () => resolve([response, Buffer.concat(chunks)]));
-        response.on("data", (chunk) => {
-          chunks.push(chunk);
-          timer.refresh();
-        });
-      });
-      outgoing.end(body);
+    const upload = timeout * Math.min((body?.length ?? 0) / LARGE_BODY, 1);
+    return this.#pools[member].exchange(scope, {
+      options: { host, port, method, headers, path: prefix + target },
+      body,
+      renews: request.renews,
+      connect: Math.min(patience, Math.max(PATIENCE, timeout / 2)),
+      silence: patience + 1000 * Math.ceil(wait / 1000) + upload,
     });
   }
 

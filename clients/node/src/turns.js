@@ -1,6 +1,6 @@
 // Limits on what runs at once.
+import { now } from "./clock.js";
 import { ours, temporary, unreachable } from "./errors.js";
-import { now } from "./scope.js";
 
 export class Semaphore {
   /** @type {((value?: unknown) => void)[]} */

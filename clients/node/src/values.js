@@ -1,5 +1,5 @@
 // Checks of arguments, and how values are written in URLs and JSON.
-import { inspect } from "node:util";
+import { inspect, types } from "node:util";
 
 /** @typedef {Record<string, any>} Json */
 
@@ -23,6 +23,31 @@ export function checkTime(name, value, least) {
   demand(valid, `${name} must be ${least} to 1e9 milliseconds`, value);
 }
 
+/** Writes a duration whose maximum the member checks. @param {string} name @param {number} [ms] */
+export function duration(name, ms = 0) {
+  demand(Number.isFinite(ms) && ms >= 0, `${name} must be 0 or more milliseconds`, ms);
+  return ms ? `${Math.ceil(ms)}ms` : null;
+}
+
+/** Calling a generator function does no work. @param {string} call @param {unknown} block */
+export function checkFunction(call, block) {
+  const valid = typeof block === "function" && !types.isGeneratorFunction(block);
+  demand(valid, `${call} needs a plain or async function to run`, block);
+}
+
+/**
+ * Lets a job fail that returns a generator, or it would count as done.
+ * @template T @param {string} call @param {(grant: T) => unknown} job
+ */
+export function eager(call, job) {
+  checkFunction(call, job);
+  return async (/** @type {T} */ grant) => {
+    const result = await job(grant);
+    const rule = `the function of ${call} must do its work or return a promise`;
+    demand(!types.isGeneratorObject(result), rule, result);
+  };
+}
+
 /** Copies the data, so that a retry sends the same. @param {unknown} data */
 export function toBuffer(data) {
   if (typeof data === "string") return Buffer.from(data);
@@ -38,6 +63,11 @@ export const toJson = (value) =>
 export function encodeData(operation) {
   const { data, ...fields } = operation;
   demand(!("if_match" in fields) || fields.if_match, "if_match must be an etag", fields.if_match);
+  for (const name of ["version", "absent"]) {
+    const missing = name in fields && [undefined, null, NaN].includes(fields[name]);
+    demand(!missing, `the condition ${name} must have a value`, fields[name]);
+  }
+
   if ("data" in operation) fields.data_base64 = toBuffer(data).toString("base64");
   return fields;
 }

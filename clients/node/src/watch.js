@@ -18,8 +18,31 @@ function poll(target, since) {
  * @param {Transport} transport @param {string} what @param {string} target
  * @param {Json} response the first one @param {AbortSignal} [signal]
  */
-export async function* events(transport, what, target, response, signal) {
-  const scope = new Scope(transport.root, signal);
+export function watch(transport, what, target, response, signal) {
+  /** @type {Scope | undefined} */
+  let scope;
+  // The scope begins with the first next(), so that a watch that is never read leaves nothing.
+  const iterator = (async function* () {
+    scope = new Scope(transport.root, signal);
+    yield* events(transport, scope, what, target, response);
+  })();
+
+  // A generator queues these calls behind a waiting next().
+  for (const name of /** @type {const} */ (["return", "throw"])) {
+    const end = iterator[name].bind(iterator);
+    iterator[name] = (/** @type {any} */ value) => {
+      scope?.cancel();
+      return end(value);
+    };
+  }
+  return iterator;
+}
+
+/**
+ * @param {Transport} transport @param {Scope} scope @param {string} what @param {string} target
+ * @param {Json} response
+ */
+async function* events(transport, scope, what, target, response) {
   const backoff = new Backoff(scope, transport.settings.warn, what);
   try {
     while (!scope.cancelled) {
@@ -51,6 +74,22 @@ export function liveConfig(transport, target, first, onChange) {
   const error = /** @type {CoordError | null} */ (null);
   const config = { values: Object.freeze(first.values), error, close: () => scope.close() };
 
+  let notified = config.values;
+  let notifying = false;
+
+  async function notify() {
+    notifying = true;
+    while (!scope.cancelled && !isDeepStrictEqual(notified, config.values)) {
+      notified = config.values;
+      try {
+        await onChange(notified);
+      } catch (error) {
+        transport.settings.warn(`onChange of ${what} has failed: ${inspect(error)}`);
+      }
+    }
+    notifying = false;
+  }
+
   /** @param {string | undefined} since */
   async function follow(since) {
     while (!scope.cancelled) {
@@ -63,16 +102,11 @@ export function liveConfig(transport, target, first, onChange) {
         Object.assign(config, { values: Object.freeze(values), error: null });
         since = next;
         backoff.reset();
+        if (!notifying) void notify();
       } catch (error) {
         config.error = ours(error);
         since = undefined; // the cluster may have been replaced
         await backoff.wait(config.error);
-      }
-
-      try {
-        if (!isDeepStrictEqual(before, config.values)) await onChange(config.values);
-      } catch (error) {
-        transport.settings.warn(`onChange of ${what} has failed: ${inspect(error)}`);
       }
     }
   }

@@ -3,9 +3,10 @@
 // An account may send only 28 idempotency keys a second, because each stays for an hour. The keys
 // of a lease end with it, so writes go into a lease that holds nothing else, and is soon replaced.
 import { randomUUID } from "node:crypto";
+import { clearTimeout, now, setTimeout } from "./clock.js";
 import { ours } from "./errors.js";
 import { Lease } from "./lease.js";
-import { Scope, now } from "./scope.js";
+import { Scope } from "./scope.js";
 
 /** @import { Request, Transport } from "./transport.js" */
 
@@ -65,7 +66,7 @@ export class Writer {
   /** @param {number} end */
   async #open(end) {
     const { root, settings } = this.transport;
-    const lease = new Lease(this.transport, root, settings.timeout);
+    const lease = new Lease(this.transport, root);
     try {
       const status = { method: "GET", target: "/v1/cluster" };
       const known = Boolean(this.#lease);
