@@ -3,6 +3,7 @@ import js from "@eslint/js";
 import globals from "globals";
 
 export default [
+  { ignores: ["clients/node/cjs"] }, // generated
   js.configs.recommended,
   { languageOptions: { ecmaVersion: 2023, globals: globals.nodeBuiltin } },
   { files: ["docs/examples/websocket.js"], languageOptions: { globals: globals.browser } },

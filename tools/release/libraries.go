@@ -34,7 +34,7 @@ func (r *release) npmArchive(dir string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range []string{manifest, "README.md", "LICENSE"} {
+	for _, name := range []string{manifest, "README.md", "LICENSE", "cjs/index.cjs", "cjs/index.d.cts"} {
 		if files[name], err = os.ReadFile(path.Join(dir, name)); err != nil {
 			return nil, err
 		}
