@@ -2,22 +2,26 @@
 
 from __future__ import annotations
 
+import copy
 import json
 import math
 import re
 import ssl
+import sys
+import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager
-from functools import partial
 from typing import Any
 
-from . import _recipes
-from ._errors import CoordError
-from ._grant import Grant, Held, Item
+from . import _closing, _recipes
+from ._config import Config, OnChange
+from ._errors import CoordError, log, unreachable
+from ._grant import Grant, Held, Item, Run
+from ._grantlease import H
 from ._holder import Holder
-from ._lease import process_name
-from ._recipes import Registration, synchronous
-from ._scope import Closing
+from ._process import PerProcess, process_name
+from ._recipes import Registration, synchronous, to_its_end
+from ._scope import Closing, Scope
 from ._settings import Settings
 from ._transport import Request, Transport
 from ._values import (
@@ -33,7 +37,7 @@ from ._values import (
     to_bytes,
     url,
 )
-from ._watch import Config, OnChange, Watch
+from ._watch import Watch
 from ._writer import DATA_ROUTE, Writer
 
 # The default of a guard isn't None, because None usually comes from a variable that was never set.
@@ -44,12 +48,29 @@ WAITS_BY_DEFAULT = re.compile(r"[?&]since=|^GET /v1/watch/|^POST /v1/(elections|
 READS = ("check", "get", "exists", "children", "subtree", "get_acl", "rank", "holder", "term")
 
 
+class _Local:
+    """A client's connections and leases in one process."""
+
+    def __init__(self, transport: Transport, grace: float, inherited: _Local | None) -> None:
+        self.transport, self.writer = transport, Writer(transport)
+        _closing.clients[transport] = grace
+        if inherited and inherited.transport.root.cancelled.is_set():
+            transport.root.cancel()
+
+
 class Client(Closing):
-    """A client that threads can share. It connects when it is first used.
+    """A client that threads and forked children can share. It connects when it is first used.
 
     Endpoints, token and TLS default to the variables of the command. `timeout` limits the seconds
     of a call with all its retries. `session_ttl` says how long grants outlive a crashed program.
+    `grace` is the time that blocks get to stop when the client is closed.
     """
+
+    _warned_of_loop = False
+
+    # These are set in the copies that coordkv.aio makes for each call.
+    _own_scope: Scope | None = None
+    _queued_at: float | None = None
 
     def __init__(
         self,
@@ -59,16 +80,22 @@ class Client(Closing):
         tls: ssl.SSLContext | None = None,
         timeout: float = 10,
         session_ttl: float = 15,
+        grace: float = 3,
     ) -> None:
         _check_seconds("timeout", timeout, 0.1)
         _check_seconds("session_ttl", session_ttl, 0.1)
-        self._transport = Transport(Settings(endpoints, token, tls), timeout, session_ttl)
-        self._scope = self._transport.root
-        self._writer = Writer(self._transport)
+        _check_seconds("grace", grace, 0)
+        settings = Settings(endpoints, token, tls)
+        self._local = PerProcess[_Local](
+            lambda inherited: _Local(Transport(settings, timeout, session_ttl), grace, inherited)
+        )
 
     def close(self) -> None:
-        """Tells all holders to stop, waits up to 0.25 s for them, and releases everything."""
-        self._transport.close()
+        """Lets draining jobs finish, tells all blocks to stop, and releases each when it has.
+
+        After the grace, it releases the rest.
+        """
+        _closing.close(self._local.get().transport)
 
     def get(self, path: str) -> Node | None:
         """Reads a node, or returns None if it doesn't exist."""
@@ -150,20 +177,49 @@ class Client(Closing):
 
     def watch(self, path: str, *, recursive: bool = False) -> Watch:
         """Returns every change after this call, once and in order."""
-        return Watch(self._transport, path, recursive)
+        return Watch(*self._where(), path, recursive)
 
-    def lock(self, name: str, *, wait: float | None = None) -> AbstractContextManager[Grant]:
+    def lock(
+        self,
+        name: str,
+        *,
+        wait: float | None = None,
+        limit: int | None = None,
+        shared: bool = False,
+        at_least: float = 0,
+    ) -> AbstractContextManager[Grant]:
         """Holds a lock during a `with` block, which raises GrantLostError if the lock was lost.
 
         After `wait` seconds without the lock, it raises lock_held. Locks aren't reentrant.
+        `limit` makes it a semaphore, and `shared` admits other shared holders. With `at_least`,
+        an exclusive lock stays taken for that many seconds, even if the block ends earlier.
         """
-        if wait is not None and wait != math.inf:
-            _check_seconds("wait", wait, 0)
+        patience = math.inf if wait is None else wait
+        if patience != math.inf:
+            _check_seconds("wait", patience, 0)
+        if limit is not None and (type(limit) is not int or limit < 1):
+            raise ValueError(f"limit must be a number of holders, 1 or more, not {limit!r}")
 
-        target = url(f"/v1/locks/{escape_name(name)}", owner=process_name())
-        request = Request("POST", target, wait=LOCK_WAIT)
-        holder = partial(Holder, self._transport, Grant, f"lock {name}", request)
-        return _recipes.Lock(holder, name, math.inf if wait is None else wait)
+        target = url(f"/v1/locks/{escape_name(name)}", limit=limit, shared=bool(shared) or None)
+        target = url(target, at_least=_duration("at_least", at_least))
+
+        def new_block() -> AbstractContextManager[Grant]:
+            request = Request("POST", url(target, owner=process_name()), wait=LOCK_WAIT)
+            holder = self._holder(Grant, f"lock {name}", request)
+            return _recipes.hold(holder, name, patience, shared=bool(shared), slots=limit or 0)
+
+        return _recipes.Lock(new_block)
+
+    def once(self, name: str, job: Callable[[Run], object], *, every: float) -> bool:
+        """Calls `job` unless it is running, or has run in this period. Returns whether it did.
+
+        A period has `every` seconds from the start of a run. A failed run doesn't count.
+        """
+        _check_seconds("every", every, 0.001)
+        target = f"/v1/once/{escape_name(name)}"
+        target = url(target, every=_duration("every", every), owner=process_name())
+        holder = self._holder(Run, f"job {name}", Request("POST", target))
+        return _recipes.once(holder, to_its_end(holder, job))
 
     def elect(
         self,
@@ -177,8 +233,8 @@ class Client(Closing):
         target = f"/v1/elections/{escape_name(name)}"
         target = url(target, candidate=candidate or process_name(), value=value or None)
         request = Request("POST", target, wait=LOCK_WAIT)
-        holder = Holder(self._transport, Grant, f"election {name}", request)
-        _recipes.elect(holder, name, synchronous(lead))
+        holder = self._holder(Grant, f"election {name}", request)
+        _recipes.elect(holder, name, to_its_end(holder, lead))
 
     def leader(self, name: str) -> Leader | None:
         """Returns the leader of an election, if there is one."""
@@ -199,7 +255,8 @@ class Client(Closing):
         target = f"/v1/services/{escape_name(service)}/instances/{escape_name(id)}"
         body = {"address": address, "port": port, "tags": tags, "meta": dict(meta or {})}
         request = Request("PUT", target, json.dumps(body).encode())
-        return Registration(Holder(self._transport, Held, f"{id} of service {service}", request))
+        what = f"{id} of service {service}"
+        return Registration(Holder(*self._where(), Held, what, request, drain=0))
 
     def instances(self, service: str, *, tags: Sequence[str] = ()) -> list[Instance]:
         """Lists the passing instances that have all the tags."""
@@ -212,18 +269,31 @@ class Client(Closing):
 
     def config(self, app: str, *, on_change: OnChange | None = None) -> Config:
         """Reads a configuration, and follows it. Another thread calls `on_change` after changes."""
-        return Config(self._transport, app, synchronous(on_change) if on_change else None)
+        return Config(self._where, app, synchronous(on_change) if on_change else None)
 
-    def push(self, queue: str, data: bytes | str, *, fence: Grant = UNGUARDED) -> str:
-        """Adds an item to a queue, and returns its id."""
+    def push(
+        self,
+        queue: str,
+        data: bytes | str,
+        *,
+        delay: float = 0,
+        priority: int = 0,
+        fence: Grant = UNGUARDED,
+    ) -> str:
+        """Adds an item to a queue, and returns its id. The highest priority, up to 99, is first."""
         target = f"/v1/queues/{escape_name(queue)}/items"
+        target = url(target, delay=_duration("delay", delay), priority=priority or None)
         return str(self.request("POST", target, body=to_bytes(data), fence=fence)["id"])
 
-    def work(self, queue: str, job: Callable[[Item], object]) -> None:
-        """Calls `job` for each item until the client is closed. An exception fails the attempt."""
+    def work(self, queue: str, job: Callable[[Item], object], *, drain: float = 0) -> None:
+        """Calls `job` for each item until the client is closed. An exception fails the attempt.
+
+        At a close, a running job gets `drain` seconds to finish before it is told to stop.
+        """
+        _check_seconds("drain", drain, 0)
         request = Request("POST", f"/v1/queues/{escape_name(queue)}/receive", wait=ITEM_WAIT)
-        holder = Holder(self._transport, Item, f"queue {queue}", request)
-        _recipes.work(holder, synchronous(job))
+        holder = self._holder(Item, f"queue {queue}", request, drain)
+        _recipes.work(holder, to_its_end(holder, job))
 
     def request(
         self,
@@ -236,19 +306,28 @@ class Client(Closing):
         fence: Grant = UNGUARDED,
     ) -> Any:
         """Calls any route, by its percent-encoded path. Returns parsed JSON, bytes or None."""
-        if not re.fullmatch(r"/[!-~]*", path):
-            raise ValueError(f"the path {path!r} must begin with a slash, and be percent-encoded")
-        request = Request(method.upper(), url(path, **query or {}))
-        request.headers = {name.lower(): value for name, value in (headers or {}).items()}
-        request.writes = request.method not in ("GET", "HEAD")
-        if body is not None:
-            request.body = to_bytes(json.dumps(dict(body)) if isinstance(body, Mapping) else body)
+        return self._send(new_request(method, path, query, body, headers), fence)
 
-        if wait := re.search(r"[?&]wait=([^&]*)", request.target):
-            request.wait = seconds(wait[1])
-        elif WAITS_BY_DEFAULT.search(f"{request.method} {request.target}"):
-            request.wait = 30
-        return self._send(request, fence)
+    def _where(self) -> tuple[Transport, Scope]:
+        transport, scope = self._local.get().transport, self._own_scope
+        return transport, scope if scope and not scope.inherited() else transport.root
+
+    def _cancellable(self) -> tuple[Client, Scope]:
+        """Returns a copy of the client, and a scope that ends only what the copy does."""
+        client = copy.copy(self)
+        client._own_scope = Scope(self._where()[1])
+        return client, client._own_scope
+
+    def _holder(
+        self, kind: type[H], what: str, request: Request, drain: float | None = None
+    ) -> Holder[H]:
+        # An error would break notebooks, whose cells run in a loop.
+        running_loop = getattr(sys.modules.get("asyncio"), "_get_running_loop", lambda: None)
+        if not self._warned_of_loop and running_loop():
+            self._warned_of_loop = True
+            text = "coord: waiting for %s blocks the event loop, perhaps for ever; use coordkv.aio"
+            log.warning(text, what)
+        return Holder(*self._where(), kind, what, request, drain)
 
     def _send(self, request: Request, fence: Grant) -> Any:
         if fence is not UNGUARDED:
@@ -257,11 +336,19 @@ class Client(Closing):
             fence.check()
             request.headers["coord-fencing-token"] = fence._fence
 
+        # The wait for a thread counts towards the timeout only while no request is served.
+        transport, scope = self._where()
+        now = time.monotonic()
+        end = max(self._queued_at or now, transport.served_at) + transport.timeout
+        scope.check()
+        if now >= end:
+            raise unreachable("not sent, because earlier calls got no response")
+
         needs_key = request.writes and "idempotency-key" not in request.headers
         try:
             if needs_key and DATA_ROUTE.match(request.target):
-                return self._writer.write(request)
-            return self._transport.call(self._scope, request)
+                return self._local.get().writer.write(request, end)
+            return transport.call(scope, request, end)
         except CoordError as error:
             if error.code != "stale_token" or error._of_operation or fence is UNGUARDED:
                 raise
@@ -277,6 +364,28 @@ class Client(Closing):
             return {}
 
 
+def new_request(
+    method: str,
+    path: str,
+    query: Mapping[str, object] | None,
+    body: bytes | str | Mapping[str, Any] | None,
+    headers: Mapping[str, str] | None,
+) -> Request:
+    if not re.fullmatch(r"/[!-~]*", path):
+        raise ValueError(f"the path {path!r} must begin with a slash, and be percent-encoded")
+    request = Request(method.upper(), url(path, **query or {}))
+    request.headers = {name.lower(): value for name, value in (headers or {}).items()}
+    request.writes = request.method not in ("GET", "HEAD")
+    if body is not None:
+        request.body = to_bytes(json.dumps(dict(body)) if isinstance(body, Mapping) else body)
+
+    if wait := re.search(r"[?&]wait=([^&]*)", request.target):
+        request.wait = seconds(wait[1])
+    elif WAITS_BY_DEFAULT.search(f"{request.method} {request.target}"):
+        request.wait = 30
+    return request
+
+
 def _node(path: str) -> str:
     return f"/v1/nodes{escape_path(path)}"
 
@@ -285,6 +394,11 @@ def _condition(etag: str) -> dict[str, str]:
     if etag is not UNGUARDED and not (isinstance(etag, str) and etag):
         raise TypeError(f"if_match must be the etag of a node, not {etag!r}")
     return {} if etag is UNGUARDED else {"if-match": f'"{etag}"'}
+
+
+def _duration(name: str, value: float) -> str | None:
+    _check_seconds(name, value, 0)
+    return f"{max(round(1000 * value), 1)}ms" if value else None
 
 
 def _check_seconds(name: str, value: float, least: float) -> None:

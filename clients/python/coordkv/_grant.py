@@ -16,20 +16,39 @@ class Loss(threading.Event):
 
     deadline = math.inf
     cause = ("", "")
+    loop_thread = 0  # of the event loop that runs the block
+
+    def __init__(self, scope: Scope) -> None:
+        super().__init__()
+        self._scope = scope
+        self.wake = threading.Event()  # is set too, for a thread that also waits for something else
 
     def happen(self, code: str, detail: str) -> None:
         if not super().is_set():
             self.cause = (code, detail)
             self.set()
+            self.wake.set()
+
+    def renewable(self) -> bool:
+        """A grant that was only told to stop is still held."""
+        return self.cause[0] in ("", "closed") and time.monotonic() < self.deadline
 
     def is_set(self) -> bool:
         if time.monotonic() >= self.deadline:
+            # A child's copy isn't renewed. If it just stopped, its parent would report success.
+            self._scope.check_process()
             self.happen("session_expired", "the cluster hasn't confirmed it in time")
         return super().is_set()
 
     __bool__ = is_set  # or `if grant.lost` would always be true
 
     def wait(self, timeout: float | None = None) -> bool:
+        if self.loop_thread == threading.get_ident():
+            raise RuntimeError(
+                "lost.wait() would block the event loop. A loss cancels the block, "
+                "so await asyncio.sleep(SECONDS), or asyncio.Future() to wait for the loss."
+            )
+
         end = math.inf if timeout is None else time.monotonic() + timeout
         while not self.is_set() and (now := time.monotonic()) < end:
             super().wait(min(end, self.deadline) - now)
@@ -44,7 +63,7 @@ class Held:
 
     def __init__(self, scope: Scope, what: str, response: Json) -> None:
         self._scope, self._what, self._response = scope, what, response
-        self._loss = Loss()
+        self._loss, self._finished = Loss(scope), False
         self.lost = self._loss
         self.token = int(response.get("token") or response["term"])
 
@@ -52,15 +71,30 @@ class Held:
         """Raises GrantLostError if the work must stop. It sends no request."""
         self._scope.check_process()
         if self.lost.is_set():
-            code, detail = self._loss.cause
-            hint = "Stop the work that needs it, and acquire it again."
-            raise GrantLostError(code, f"lost {self._what}: {detail}", hint)
+            raise self._lost_error()
+
+    def _lost_error(self) -> GrantLostError:
+        code, detail = self._loss.cause
+        hint = "Stop the work that needs it, and acquire it again."
+        return GrantLostError(code, f"lost {self._what}: {detail}", hint)
+
+    def _finish(self) -> None:
+        """Decides, once, if the work counts: after a signal, it may have returned undone."""
+        self._scope.check_process()
+        with self._scope.mutex:  # the work may have seen another signal of the same close
+            if not self._finished:
+                self.check()
+                self._finished = True
 
 
 class Grant(Held):
     """A lock, or a leader's term. Pass it to writes as `fence`."""
 
     _fence = ""
+
+
+class Run(Held):
+    """A run of a job that runs once in a period."""
 
 
 class Item(Held):
@@ -71,7 +105,3 @@ class Item(Held):
         self.id: str = response["id"]
         self.data: bytes = decode_data(response).get("data", b"")
         self.attempts: int = response["attempts"]
-
-    def _end(self) -> None:
-        """Ends the renewals. The attempt counts, unless closing has already interrupted it."""
-        self._loss.happen("closed", "its job has ended")

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import json
-import os
-import socket
+import math
 import threading
 import time
 from collections.abc import Callable
+from dataclasses import replace
+from typing import Any
 
 from ._errors import CoordError, log
+from ._process import process_name
 from ._scope import Scope
 from ._transport import Request, Transport
 from ._values import seconds
@@ -17,22 +19,17 @@ from ._values import seconds
 ENDED = ("session_expired", "no_session", "not_holder")
 
 
-def process_name() -> str:
-    return f"{socket.gethostname()}:{os.getpid()}"
-
-
 class Lease(Scope):
     """Each lease closes itself, so all close at once, and no signal interrupts a release."""
 
-    interrupted_item = ""  # URL of its release
-    left_over = False  # it couldn't be closed
+    released = False
     _thread: threading.Thread | None = None
 
     def __init__(self, transport: Transport, parent: Scope, ttl: float, end: float = 0) -> None:
-        super().__init__(parent)
         self.transport = transport
         self.idle = threading.Event()  # the program doesn't rely on the lease just now
         self.idle.set()
+        super().__init__(parent)  # last, because other threads can then find it
 
         # This needs no key: a lease whose response is lost stays empty, and expires.
         body = json.dumps({"ttl": f"{ttl:.3f}s", "name": process_name()}).encode()
@@ -44,26 +41,39 @@ class Lease(Scope):
     def start(self, tend: Callable[[], None]) -> None:
         def run() -> None:
             tend()
-            self.release()
+            self.release(time.monotonic() + self.transport.timeout)
 
         thread = threading.Thread(target=run, name="coordkv lease", daemon=True)
         thread.start()
         self._thread = thread
 
-    def release(self) -> None:
-        end = time.monotonic() + self.transport.timeout
-        if self.interrupted_item:  # closing the lease alone would cost the item an attempt
-            self._end("POST", self.interrupted_item, end)
-        self._end("DELETE", self.path, end)
+    def release(self, end: float) -> None:
+        if self.released or self.inherited():
+            return
 
-    def _end(self, method: str, target: str, end: float) -> None:
         try:
-            self.transport.call(Scope(), Request(method, target, None, self.headers), end)
+            self._before_release(end)
+        except CoordError as error:
+            if error._temporary:  # a later release can still do both
+                log.warning("coord: a lease is left to expire: %s", error._summary)
+                return
+            if error.code not in (*ENDED, "no_node"):
+                log.warning("coord: a job counts as unfinished: %s", error._summary)
+
+        try:
+            self._call(Request("DELETE", self.path), end)
         except CoordError as error:
             if error.code not in ENDED:
-                self.left_over = True
                 log.warning("coord: a lease is left to expire: %s", error._summary)
+                return
+        self.released = True
 
-    def join(self) -> None:
-        if self._thread:  # the limit is for a signal handler, which may block that thread
-            self._thread.join(2 * self.transport.timeout)
+    def _before_release(self, end: float) -> None:
+        """Sends what must arrive while the lease exists."""
+
+    def _call(self, request: Request, end: float) -> Any:
+        return self.transport.call(Scope(), replace(request, headers=self.headers), end)
+
+    def join(self, end: float = math.inf) -> None:
+        if self._thread:  # there is always a limit, because a signal handler may block that thread
+            self._thread.join(min(end - time.monotonic(), self.transport.timeout))

@@ -23,14 +23,15 @@ class Pool:
         self._settings, self._endpoint = settings, endpoint
         self._idle: deque[tuple[HTTPConnection, float]] = deque()
         self._turns = threading.Semaphore(HANDSHAKES)
+        self._turns_of_renewals = threading.Semaphore(HANDSHAKES)  # never behind new waiters
         self._failure: OSError | None = None
 
-    def take(self, timeout: float) -> HTTPConnection:
+    def take(self, timeout: float, renews: bool) -> HTTPConnection:
         if connection := self._reuse():
             return connection
 
         before = self._failure
-        with self._turns:
+        with self._turns_of_renewals if renews else self._turns:
             if self._failure is not before:  # or each turn would wait for a frozen member anew
                 raise OSError(str(self._failure))
             try:

@@ -1,54 +1,79 @@
-"""Locks, elections, workers and registrations: when a program's code runs under a grant."""
+"""Locks, elections, jobs and registrations: when a program's code runs under a grant."""
 
 from __future__ import annotations
 
 import inspect
 import json
+import math
 import threading
+import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from concurrent import futures
+from contextlib import AbstractContextManager, contextmanager
 from typing import Any, TypeVar
 
+from ._blocks import Blocks
 from ._errors import CoordError, GrantLostError, log
-from ._grant import Grant, Held, Item
-from ._holder import Holder
+from ._grant import Grant, Held, Item, Run
+from ._grantlease import H
+from ._holder import Holder, NotDue
+from ._lease import ENDED
 from ._scope import Backoff, Closing
 from ._transport import Request
 from ._values import escape_name, url
 
 T = TypeVar("T")
 
+NOT_PLAIN = "{!r} must be a plain function, without async or yield; coordkv.aio takes async ones"
 
-def synchronous(function: Callable[[T], object]) -> Callable[[T], None]:
+
+def synchronous(function: Callable[[T], object]) -> Callable[[T], object]:
     """Refuses a function whose call does no work: a worker would acknowledge items undone."""
-    problem = f"{function!r} must be a plain function, without async or yield"
     lazy = inspect.iscoroutinefunction(function) or inspect.isgeneratorfunction(function)
     if lazy or not callable(function):
-        raise TypeError(problem)
+        raise TypeError(NOT_PLAIN.format(function))
+    return lambda argument: _unless_lazy(function, function(argument))
 
-    def call(argument: T) -> None:
-        result = function(argument)
-        if inspect.isawaitable(result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
-            raise TypeError(problem)
+
+def _unless_lazy(function: object, result: object) -> object:
+    if inspect.isawaitable(result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
+        raise TypeError(NOT_PLAIN.format(function))
+    return result
+
+
+def to_its_end(holder: Holder[H], function: Callable[[H], object]) -> Callable[[H], None]:
+    """Makes a Future that the function returns a part of its block."""
+    checked = synchronous(function)
+
+    def call(held: H) -> None:
+        result = checked(held)
+        while isinstance(result, futures.Future):
+            # A loss doesn't cancel it, because it would then be done before its work has stopped.
+            while not result.done():
+                futures.wait([result], 0.1)
+                holder.lease.renewals.check()  # its event loop may have ended
+            result = _unless_lazy(function, result.result())
 
     return call
 
 
 @contextmanager
-def hold(holder: Holder[Grant], name: str, wait: float) -> Iterator[Grant]:
+def hold(holder: Holder[Grant], name: str, wait: float, **sharing: object) -> Iterator[Grant]:
+    end = math.inf
     try:
         grant = holder.acquire(wait)
         is_term = "term" in grant._response
         grant._fence = f"{'term:' if is_term else ''}{escape_name(name)}={grant.token}"
         yield grant
-        grant.check()
+        grant._finish()
 
         # An operator may have broken the lock since the last renewal. A release would tell as
         # well, but its retry can't tell that from its own first attempt.
         check = {"op": "term" if is_term else "holder", "dir": name, "token": str(grant.token)}
+        body = json.dumps({"checks": [{**check, **sharing}]}).encode()
+        end = time.monotonic() + holder.transport.timeout
         try:
-            body = json.dumps({"checks": [check]}).encode()
-            holder.transport.call(holder, Request("POST", "/v1/txn", body))
+            holder.transport.call(holder, Request("POST", "/v1/txn", body), end)
         except CoordError as error:
             if error.code == "stale_token":
                 grant._loss.happen("not_holder", error.args[1])
@@ -56,30 +81,31 @@ def hold(holder: Holder[Grant], name: str, wait: float) -> Iterator[Grant]:
             if error.code != "closed":
                 log.warning("coord: can't tell if %s was broken: %s", holder.what, error._summary)
     finally:
-        holder.release()
+        holder.release(end)
 
 
-class Lock(threading.local):
+class Lock:
     """Each `with` acquires anew, so threads can share one of these, like any lock."""
 
-    def __init__(self, holder: Callable[[], Holder[Grant]], name: str, wait: float) -> None:
-        self._holder, self._name, self._wait = holder, name, wait
+    def __init__(self, new_block: Callable[[], AbstractContextManager[Grant]]) -> None:
+        self._new_block = new_block
+        self._blocks: Blocks[AbstractContextManager[Grant]] = Blocks()
 
     def __enter__(self) -> Grant:
-        block = hold(self._holder(), self._name, self._wait)
+        block = self._new_block()
         grant = block.__enter__()
-        self._block = block
+        self._blocks.add(block)
         return grant
 
     def __exit__(self, *error: Any) -> None:
-        self._block.__exit__(*error)
+        self._blocks.pop().__exit__(*error)
 
 
 def elect(holder: Holder[Grant], name: str, lead: Callable[[Grant], None]) -> None:
     while not holder.cancelled.is_set():
         grant = None
         try:
-            with hold(holder, name, float("inf")) as grant:
+            with hold(holder, name, math.inf) as grant:
                 lead(grant)
             return
         except CoordError as error:
@@ -89,15 +115,47 @@ def elect(holder: Holder[Grant], name: str, lead: Callable[[Grant], None]) -> No
             Backoff(holder, holder.what).wait(error)
 
 
+def once(holder: Holder[Run], job: Callable[[Run], None]) -> bool:
+    try:
+        run = holder.acquire(0)
+        try:
+            job(run)
+        except Exception as error:
+            if not run.lost.is_set():
+                target = run._response["release"].replace("/end?", "/fail?")
+                holder.lease.parting = Request("POST", url(target, status=_reason(error)))
+            raise
+
+        run._finish()
+        _record(holder, run)
+        return True
+    except NotDue:
+        return False
+    finally:
+        holder.release()
+
+
+def _record(holder: Holder[Run], run: Run) -> None:
+    try:
+        holder.report(run, Request("POST", url(run._response["release"], status="ok")))
+    except CoordError as error:
+        if error.code in ENDED:
+            run._loss.happen(error.code, error.args[1])
+            run.check()
+        log.warning("coord: %s may run again in this period: %s", holder.what, error._summary)
+        if error._temporary:
+            holder.release(time.monotonic())
+
+
 def work(holder: Holder[Item], job: Callable[[Item], None]) -> None:
     try:
         while True:
             item = holder.acquire()
             try:
-                holder.report(_run(job, item))
-                item._end()
+                holder.report(item, _run(holder, job, item))
             except CoordError as error:
-                item._end()
+                if item._loss.cause[0] != "closed":  # only a stop keeps the attempt
+                    holder.lease.parting = None
                 holder.check()
                 log.warning("coord: %s may be delivered again: %s", item._what, error._summary)
                 holder.release()
@@ -108,23 +166,35 @@ def work(holder: Holder[Item], job: Callable[[Item], None]) -> None:
         holder.release()
 
 
-def _run(job: Callable[[Item], None], item: Item) -> Request:
+def _run(holder: Holder[Item], job: Callable[[Item], None], item: Item) -> Request:
     """Runs a job, and returns the request that reports its result."""
     report = Request("DELETE", item._response["ack"])
     try:
         job(item)
-    except SystemExit as error:
-        if error.code:  # no orderly stop
-            item._end()
-        raise
-    except Exception as error:
-        if not (item.lost.is_set() and isinstance(error, CoordError)):
-            log.warning("coord: %s has failed", item._what, exc_info=True)
-        reason = repr(error).encode(errors="replace")[:256].decode(errors="ignore")
-        report = Request("POST", url(report.target.replace("?", "/fail?"), reason=reason))
+    except BaseException as error:
+        # Going by names saves importing asyncio and greenlet.
+        cancelled = type(error).__name__ == "CancelledError"
+        if not (cancelled or isinstance(error, Exception)):
+            if not (_is_orderly(error) or item._loss.cause[0] == "closed"):
+                holder.lease.parting = None  # or the item could end one worker after the other
+            raise
 
-    item.check()  # a job that has seen the loss returns with its work undone
+        if not (item.lost.is_set() and (cancelled or isinstance(error, CoordError))):
+            log.warning("coord: %s has failed", item._what, exc_info=True)
+        report = Request("POST", url(report.target.replace("?", "/fail?"), reason=_reason(error)))
+
+    item._finish()
     return report
+
+
+def _is_orderly(error: BaseException) -> bool:
+    if isinstance(error, SystemExit):
+        return not error.code
+    return isinstance(error, KeyboardInterrupt) or type(error).__name__ == "GreenletExit"
+
+
+def _reason(error: BaseException) -> str:
+    return repr(error).encode(errors="replace")[:256].decode(errors="ignore")
 
 
 class Registration(Closing):
@@ -141,12 +211,13 @@ class Registration(Closing):
 
     def _keep(self, held: Held | None) -> None:
         backoff = Backoff(self._scope, self._holder.what)
-        while held or not self._scope.cancelled.is_set():
+        while held or not (self._scope.cancelled.is_set() or self._scope.inherited()):
             try:
                 if not held:
                     held = self._holder.acquire()
                     log.warning("coord: registered %s again", self._holder.what)
                 backoff.reset()
+                self._holder.lease.leave()  # no block needs time to stop
                 held.lost.wait()
                 held.check()
             except CoordError as error:

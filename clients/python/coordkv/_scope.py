@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import math
 import os
 import random
 import socket
 import threading
+import time
 import weakref
 from contextlib import suppress
 from typing import TypeVar
@@ -13,6 +15,7 @@ from typing import TypeVar
 from ._errors import CoordError, log
 
 _Self = TypeVar("_Self", bound="Closing")
+_S = TypeVar("_S", bound="Scope")
 
 
 class Scope:
@@ -33,10 +36,13 @@ class Scope:
                 if parent.cancelled.is_set():
                     self.cancelled.set()
 
+    def inherited(self) -> bool:
+        return self.pid != os.getpid()
+
     def check_process(self) -> None:
-        if self.pid != os.getpid():
-            hint = "Create a client in each process, after the fork."
-            raise CoordError("forked", "the client belongs to the parent process", hint)
+        if self.inherited():
+            hint = "Acquire it, or begin the watch, after the fork."
+            raise CoordError("forked", "the grant or watch belongs to the parent process", hint)
 
     def check(self) -> None:
         self.check_process()
@@ -44,6 +50,9 @@ class Scope:
             raise CoordError("closed", "the client is closed", "Create a new client.") from None
 
     def cancel(self) -> None:
+        if self.inherited():  # a forked child must not end what its parent holds
+            return
+
         with self.mutex:
             self.cancelled.set()
             for child in list(self._children):
@@ -54,15 +63,21 @@ class Scope:
             with suppress(OSError):
                 socket.socket.shutdown(each, socket.SHUT_RDWR)
 
-    def join(self) -> None:
-        """Waits until all leases below a cancelled scope are closed."""
+    def below(self, kind: type[_S]) -> list[_S]:
+        """Returns the topmost scopes of a kind."""
+        found = []
         with self.mutex:
-            children = list(self._children)
-        for child in children:
-            child.join()
+            for child in list(self._children):
+                found += [child] if isinstance(child, kind) else child.below(kind)
+        return found
+
+    def join(self, end: float = math.inf) -> None:
+        """Waits until all leases below a cancelled scope are closed, but not beyond `end`."""
+        for child in self.below(Scope):
+            child.join(end)
 
     def close(self) -> None:
-        if self.pid == os.getpid():  # a forked child must not end what its parent holds
+        if not self.inherited():
             self.cancel()
             self.join()
 
@@ -91,8 +106,9 @@ class Backoff:
     def reset(self) -> None:
         self._code, self._pause = "", 0.1
 
-    def wait(self, error: CoordError) -> None:
+    def wait(self, error: CoordError, end: float = math.inf) -> None:
         if error.code not in (self._code, "lock_held") and not self._scope.cancelled.is_set():
             log.warning("coord: %s: %s; trying again", self._what, error._summary)
-        self._scope.cancelled.wait(self._pause * random.uniform(0.5, 1))
+        pause = self._pause * random.uniform(0.5, 1)
+        self._scope.cancelled.wait(min(pause, end - time.monotonic()))
         self._code, self._pause = error.code, min(2 * self._pause, 2)

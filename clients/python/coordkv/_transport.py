@@ -8,13 +8,15 @@ import random
 import re
 import ssl
 import time
+import traceback
 from contextlib import suppress
 from dataclasses import dataclass, field
 from http.client import HTTPException, HTTPResponse
+from types import FrameType
 from typing import Any
 
 from ._errors import CoordError, OutcomeUnknownError, unreachable
-from ._pool import Pool
+from ._pool import MAX_IDLE, Pool
 from ._scope import Scope
 from ._settings import Settings
 
@@ -31,14 +33,17 @@ class Request:
     headers: dict[str, str] = field(default_factory=dict)
     wait: float = 0  # seconds for which the member may hold back its response
     writes: bool = False  # it matters whether, and how often, it takes effect
+    renews: bool = False
 
 
 class Transport:
     def __init__(self, settings: Settings, timeout: float, session_ttl: float) -> None:
         self.timeout, self.session_ttl = timeout, session_ttl
         self.root = Scope()
+        self.closing_since: float | None = None
         self.member = 0  # index of the endpoint in use
         self.reached = False  # some member has responded, so the settings are right
+        self.served_at = 0.0  # when a request last had a final response
         self._settings = settings
         self._pools = [Pool(settings, endpoint) for endpoint in settings.endpoints]
 
@@ -78,6 +83,7 @@ class Transport:
 
     def send(self, scope: Scope, request: Request, patience: float, member: int = -1) -> Any:
         """Makes one attempt. After a temporary failure, the next member is used."""
+        self.root.check_process()
         scope.check()
         member = self.member if member < 0 else member
         authorization = self._settings.authorization
@@ -102,11 +108,13 @@ class Transport:
         if re.search(r"%|//|/\.", path := request.target.partition("?")[0]):
             headers["x-coord-path"] = path  # or a proxy that decodes URLs could change a name
 
-        for pool in self._pools:
-            pool.close_idle()
+        self.close_idle()
         try:
-            connection = self._pools[member].take(min(patience, max(PATIENCE, self.timeout / 2)))
+            to_connect = min(patience, max(PATIENCE, self.timeout / 2))
+            connection = self._pools[member].take(to_connect, request.renews)
         except OSError as error:
+            if _from_signal_handler(error):
+                raise
             raise unreachable(f"{endpoint.geturl()}: {error}") from None
 
         sock, reusable = connection.sock, False
@@ -123,6 +131,8 @@ class Transport:
             body = response.read()
             reusable = not response.will_close
         except (OSError, HTTPException) as error:
+            if _from_signal_handler(error):
+                raise
             raise unreachable(f"{endpoint.geturl()}: {error}", sent=True) from None
         finally:
             scope.sockets.discard(sock)
@@ -142,7 +152,7 @@ class Transport:
 
         fields = result if isinstance(result, dict) else {}
         if status < 400 and (fields or status == 204 or MEMBER_HEADER in response.headers):
-            self.reached = True
+            self.reached, self.served_at = True, time.monotonic()
             return result
 
         if "code" in fields and "outcome" in fields:
@@ -157,9 +167,21 @@ class Transport:
             detail = f"{endpoint} didn't respond as coord does: {status} {text or response.reason}"
             error = unreachable(detail, sent=not 300 <= status < 500)
         error._temporary = status in (408, 429) or (status >= 500 and status not in (501, 507))
+        if not error._temporary:
+            self.served_at = time.monotonic()
         raise error
 
-    def close(self) -> None:
-        self.root.close()
+    def close_idle(self, age: float = MAX_IDLE) -> None:
         for pool in self._pools:
-            pool.close_idle(0)
+            pool.close_idle(age)
+
+
+def _from_signal_handler(error: BaseException) -> bool:
+    """A program's TimeoutError for `signal.alarm` has the class of a socket's timeout.
+
+    What tells them apart is that a handler gets the interrupted frame, perhaps in its *args.
+    """
+    calls = list(traceback.walk_tb(error.__traceback__))[1:]
+    values = [value for frame, _ in calls for value in frame.f_locals.values()]
+    values += [value[-1] for value in values if isinstance(value, tuple) and value]
+    return any(isinstance(value, FrameType) for value in values)

@@ -62,8 +62,9 @@ def encode_data(operation: Mapping[str, Any]) -> Json:
         raise TypeError("operations and checks must be lists of dicts")
 
     fields = dict(operation)
-    if fields.get("if_match", "") is None:  # the member would take null for "no condition"
-        raise TypeError("if_match must be the etag of a node, not None")
+    for condition in ("if_match", "version", "absent"):
+        if fields.get(condition, "") is None:  # the member would take null for "no condition"
+            raise TypeError(f"{condition} must not be None; for no condition, leave it out")
     if "data" in fields:
         fields["data_base64"] = base64.b64encode(to_bytes(fields.pop("data"))).decode()
     return fields

@@ -66,9 +66,8 @@ class Writer:
         self._lease: KeyLease | None = None
         self._no_lease_until = 0.0
 
-    def write(self, request: Request, *, again: bool = True) -> Any:
+    def write(self, request: Request, end: float, *, again: bool = True) -> Any:
         self._transport.root.check()
-        end = time.monotonic() + self._transport.timeout
         lease = None if _needs_own_session(request) else self._enter(end)
         try:
             headers = {**request.headers, **(lease.headers if lease else {})}
@@ -85,7 +84,7 @@ class Writer:
             if lease:
                 lease.leave()
 
-        return self.write(request, again=False)
+        return self.write(request, time.monotonic() + self._transport.timeout, again=False)
 
     def _enter(self, end: float) -> KeyLease | None:
         with self._mutex:

@@ -1,0 +1,215 @@
+"""Runs the blocking library for asyncio: a thread runs a recipe, and the loop only its block."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import threading
+import time
+import weakref
+from collections.abc import Callable
+from concurrent import futures
+from contextlib import suppress
+from typing import Any, Generic, TypeVar
+
+from ._client import Client
+from ._errors import CoordError, GrantLostError, log
+from ._grant import Held
+
+T = TypeVar("T")
+
+RELEASE_WAIT = 1.0  # seconds for which a cancelled task waits; the thread then releases alone
+
+
+def in_thread(function: Callable[[], T]) -> asyncio.Future[T]:
+    """Gives a wait its own thread. In a pool, waiters would keep out the holder's calls."""
+    future: futures.Future[T] = futures.Future()
+    future.set_running_or_notify_cancel()
+
+    def run() -> None:
+        try:
+            future.set_result(function())
+        except BaseException as error:
+            future.set_exception(error)
+
+    threading.Thread(target=run, name="coordkv wait", daemon=True).start()
+    return asyncio.wrap_future(future)
+
+
+async def call_to_its_end(function: Callable[[T], object], argument: T) -> None:
+    """Also awaits a task or future that the function returns, because its work isn't done."""
+    result = function(argument)
+    while inspect.isawaitable(result) or isinstance(result, futures.Future):
+        result = await (_outlast(result) if isinstance(result, futures.Future) else result)
+    if inspect.isgenerator(result) or inspect.isasyncgen(result):
+        raise TypeError(f"{function!r} must be a function without yield")
+
+
+async def _outlast(future: futures.Future[T]) -> T:
+    await _Until(asyncio.wrap_future(future), future.cancel)
+    return future.result()
+
+
+class _Until(asyncio.Future[None]):
+    """Lets a task wait for the end of some work. Only then does the task get its cancellation.
+
+    `stop` is called within `Task.cancel`. One turn of the loop later, as with `shield`, it would
+    interrupt the cleanup of work that `asyncio.run` has cancelled too.
+    """
+
+    def __init__(self, work: asyncio.Future[Any], stop: Callable[[], object]) -> None:
+        super().__init__()
+        self._work, self._stop = work, stop
+        work.add_done_callback(lambda _: self.set_result(None))
+
+    def cancel(self, msg: object = None) -> bool:
+        if not self._work.done():
+            self._stop()
+        return False
+
+
+class Block:
+    """The loop's use of one grant. A loss cancels the task that has entered it."""
+
+    _of_task: weakref.WeakKeyDictionary[asyncio.Task[Any], list[Block]]
+    _of_task = weakref.WeakKeyDictionary()  # outermost first
+
+    def __init__(self, held: Held) -> None:
+        self.held = held
+        self.ended = False
+        self.error: BaseException | None = None
+        self.told = False  # some cancellation is unwinding it, and another would cut its cleanup
+        self._task: asyncio.Task[Any] | None = None
+        self._cancelled = False
+
+    def __enter__(self) -> None:
+        self.held.check()  # the loop may have been blocked since the grant
+        self.held._loss.loop_thread = threading.get_ident()
+        if not (task := asyncio.current_task()):
+            raise RuntimeError("coordkv.aio needs a task of asyncio")
+
+        self._task = task
+        self._cancels_before = getattr(task, "cancelling", int)()  # counted since Python 3.11
+        self._of_task.setdefault(task, []).append(self)
+
+    def signal(self) -> None:
+        """Cancels the task once, for the outermost of its lost blocks."""
+        if not self._task or self.told:
+            return
+
+        blocks = self._of_task[self._task]
+        with self.held._scope.mutex:  # a close may be in the middle of its signals
+            first = next(block for block in blocks if block.held.lost.is_set() and not block.told)
+        first._cancelled = self._task.cancel()
+        for block in blocks[blocks.index(first) :]:
+            block.told = True
+
+    def __exit__(self, _: object, error: BaseException | None, __: object) -> None:
+        task, self._task = self._task, None
+        assert task
+        self._of_task[task].remove(self)
+        only_ours = self._cancelled and getattr(task, "uncancel", int)() <= self._cancels_before
+
+        if error is None:
+            self.held._finish()
+        elif only_ours and isinstance(error, (asyncio.CancelledError, Exception)):
+            # Libraries may turn the cancellation into an error of their own.
+            if not isinstance(error, (asyncio.CancelledError, CoordError)):
+                log.warning("coord: %s has stopped with an error", self.held._what, exc_info=error)
+            raise self.held._lost_error() from error
+
+    def end(self, error: BaseException | None = None) -> None:
+        """Lets the recipe go on."""
+        self.error, self.ended = error, True
+        self.held._loss.wake.set()
+
+
+class Recipe(Generic[T]):
+    """Runs `recipe(client, body)` in a thread. Each call of `body` waits for a Block to end."""
+
+    def __init__(
+        self, client: Client, recipe: Callable[[Client, Callable[[Held], None]], T]
+    ) -> None:
+        client, self._scope = client._cancellable()
+        self._loop = asyncio.get_running_loop()
+        self._blocks: asyncio.Queue[Block | None] = asyncio.Queue()
+        self._left = False  # the loop enters no more blocks
+        self._block: Block | None = None
+
+        self.ended = in_thread(lambda: recipe(client, self._body))
+        self.ended.add_done_callback(lambda _: self._blocks.put_nowait(None))
+
+    def _body(self, held: Held) -> None:
+        block = self._block = Block(held)
+        self._post(self._blocks.put_nowait, block)
+
+        loss, signalled = held._loss, False
+        while not block.ended:
+            if self._left or self._loop.is_closed():
+                self._scope.cancel()
+                break
+            if not signalled and loss.is_set():
+                signalled = True
+                self._post(block.signal)
+            loss.wake.wait(1 if signalled else min(1, loss.deadline - time.monotonic()))
+            loss.wake.clear()
+
+        if block.error:
+            raise block.error
+
+    def _post(self, function: Callable[..., object], *arguments: object) -> None:
+        with suppress(RuntimeError):  # the loop is closed, which ends the recipe
+            self._loop.call_soon_threadsafe(function, *arguments)
+
+    async def next(self) -> Block | None:
+        """Returns None at the recipe's end, or raises its error."""
+        block = await self._blocks.get()
+        if not block:
+            self.ended.result()
+        return block
+
+    async def run(self, function: Callable[[Any], object]) -> T:
+        """Calls a function in each block."""
+        async with self:
+            while block := await self.next():
+                await self._run_in(block, function)
+            return self.ended.result()
+
+    async def _run_in(self, block: Block, function: Callable[[Any], object]) -> None:
+        """The function has its own task, which tells its CancelledError from the caller's."""
+
+        async def call() -> None:
+            try:
+                with block:
+                    await call_to_its_end(function, block.held)
+            except BaseException as error:
+                block.error = error
+
+        def stop() -> None:
+            self._scope.cancel()  # first, so that a job that returns isn't acknowledged
+            for each in Block._of_task.get(task, []):
+                each.told = True
+            task.cancel()
+
+        task = asyncio.ensure_future(call())
+        await _Until(task, stop)
+        block.end(asyncio.CancelledError() if task.cancelled() else block.error)
+
+    async def __aenter__(self) -> Recipe[T]:
+        return self
+
+    async def __aexit__(self, _: object, error: BaseException | None, __: object) -> None:
+        self._scope.cancel()
+        self._left = True
+        if self._block:
+            self._block.held._loss.wake.set()
+
+        self.ended.add_done_callback(lambda ended: _log_unseen(ended.exception(), error))
+        if not (self.ended.done() or isinstance(error, GeneratorExit)):
+            await asyncio.wait([self.ended], timeout=RELEASE_WAIT)
+
+
+def _log_unseen(error: BaseException | None, seen: BaseException | None) -> None:
+    stopped = isinstance(error, GrantLostError) or getattr(error, "code", "") == "closed"
+    if isinstance(error, Exception) and error is not seen and not stopped:
+        log.warning("coord: a cancelled call has failed", exc_info=error)

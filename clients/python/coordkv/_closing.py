@@ -1,0 +1,78 @@
+"""The order in which grants end, when a client is closed or the interpreter exits."""
+
+from __future__ import annotations
+
+import atexit
+import time
+import weakref
+
+from ._errors import log
+from ._grantlease import GrantLease
+from ._holder import Holder
+from ._transport import Transport
+
+EXIT_TIMEOUT = 2.0  # seconds for the releases, so that an outage hardly delays a script
+
+# Each client's transport in this process, with its grace.
+clients: weakref.WeakKeyDictionary[Transport, float] = weakref.WeakKeyDictionary()
+
+
+def close(transport: Transport) -> None:
+    """Each step can be repeated, so a second close waits for the first without a mutex."""
+    try:
+        _drain(transport)
+    finally:
+        transport.root.cancel()
+
+    _await_blocks(transport, time.monotonic(), clients[transport])
+    transport.root.join(time.monotonic() + transport.timeout)
+    transport.close_idle(0)
+
+
+def _drain(transport: Transport) -> None:
+    """Jobs end before terms. Otherwise a worker inside `elect` would overlap the next leader."""
+    draining = []
+    with transport.root.mutex:
+        began = transport.closing_since = transport.closing_since or time.monotonic()
+        for holder in transport.root.below(Holder):
+            busy = any(not lease.idle.is_set() for lease in holder.below(GrantLease))
+            if holder.drain and busy and not holder.cancelled.is_set():
+                draining.append((began + holder.drain, holder))
+            elif holder.drain is not None:
+                holder.cancel()
+
+    for limit, holder in sorted(draining, key=lambda each: each[0]):
+        if not holder.lease.idle.wait(limit - time.monotonic()):
+            log.warning("coord: a job of %s has outlasted its drain, and must stop", holder.what)
+        holder.cancel()
+
+
+def _await_blocks(transport: Transport, began: float, grace: float) -> None:
+    """Releases what is left after the grace. Its expiry would delay the successor by a ttl."""
+    for lease in transport.root.below(GrantLease):
+        if lease.cancelled.is_set() and not lease.idle.wait(began + grace - time.monotonic()):
+            if held := lease.held:
+                text = "coord: releasing %s, although its work hasn't stopped in the grace of %g s"
+                log.warning(text, held._what, grace)
+            lease.leave()
+
+
+@atexit.register
+def _release_at_exit() -> None:
+    """Ends only grants, because the program's own exit handlers may still use a client."""
+    own = [(each, grace) for each, grace in clients.copy().items() if not each.root.inherited()]
+    began = time.monotonic()
+
+    holders = []
+    for transport, _ in own:
+        with transport.root.mutex:
+            for holder in transport.root.below(Holder):
+                holder.cancel()
+                holders.append(holder)
+
+    for transport, grace in own:
+        _await_blocks(transport, began, grace)
+
+    end = time.monotonic() + EXIT_TIMEOUT
+    for holder in holders:
+        holder.join(end)
