@@ -1,0 +1,52 @@
+"""A transport that answers from memory."""
+
+import itertools
+import os
+import unittest
+from unittest import mock
+
+import coordkv
+from coordkv._transport import Transport
+
+
+class FakeCluster(unittest.TestCase):
+    """Grants every request, with the number of its lease as the token."""
+
+    def setUp(self):
+        self.sent = []  # pairs of member and request
+        self.leases = set()
+        self.failures = {}  # for each beginning of a target, an iterator of errors
+        self._numbers = itertools.count(1)
+
+        self.patch(mock.patch.dict(os.environ, clear=True))
+        self.patch(mock.patch.object(Transport, "_exchange", self._exchange))
+        self.client = coordkv.Client("a,b,c", session_ttl=3600)
+        self.addCleanup(self.client.close)
+
+    def patch(self, patcher):
+        self.addCleanup(patcher.stop)
+        return patcher.start()
+
+    def requests(self, beginning):
+        return [request for _, request in self.sent if request.target.startswith(beginning)]
+
+    def _exchange(self, scope, request, patience, member):
+        self.sent.append((member, request))
+        target, lease = request.target, request.headers.get("coord-session")
+        for beginning, errors in self.failures.items():
+            if target.startswith(beginning) and (error := next(errors, None)):
+                raise error
+
+        if target == "/v1/leases":
+            self.leases.add(number := next(self._numbers))
+            return {"id": number, "secret": "s", "ttl": "1h"}
+        if target.startswith("/v1/leases/") and request.method == "DELETE":
+            self.leases.discard(lease)
+        if "since=" in target:
+            scope.cancelled.wait()
+            scope.check()
+
+        grant = {"token": lease, "renew": "/renew", "release": "/item/release"}
+        item = {"id": "1", "attempts": 1, "ack": "/item/ack?token=1"}
+        config = {"values": {"a": "1"}, "version": 1, "next": "1"}
+        return {"state_level": 9, "data": "", "stat": {"etag": "1.0"}, **grant, **item, **config}

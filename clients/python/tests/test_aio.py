@@ -1,0 +1,94 @@
+import asyncio
+import inspect
+import unittest
+
+import coordkv
+
+from .fake import FakeCluster
+
+
+class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
+    async def asyncSetUp(self):
+        self.aio = coordkv.aio.Client("a", grace=60)
+        self.addAsyncCleanup(self.aio.close)
+        self.working = asyncio.Event()
+        self.held_in_cleanup = None
+
+    async def wait_and_clean_up(self, _=None):
+        try:
+            self.working.set()
+            await asyncio.Future()
+        finally:
+            for _ in range(20):  # a second cancellation would end this
+                await asyncio.to_thread(int)
+            self.held_in_cleanup = set(self.leases)
+
+    def test_calls_are_those_of_the_blocking_client(self):
+        def calls(client):
+            return {
+                name: [
+                    (p.name, p.kind, p.default) for p in inspect.signature(f).parameters.values()
+                ]
+                for name, f in inspect.getmembers(client, inspect.isfunction)
+                if name == "__init__" or not name.startswith("_")
+            }
+
+        self.assertEqual(calls(coordkv.aio.Client), calls(coordkv.Client))
+
+    async def test_close_cancels_nested_blocks_once(self):
+        async def nested():
+            async with self.aio.lock("outer"), self.aio.lock("inner"):
+                await self.wait_and_clean_up()
+
+        task = asyncio.create_task(nested())
+        await self.working.wait()
+        await self.aio.close()
+
+        with self.assertRaisesRegex(coordkv.GrantLostError, "outer"):
+            await task
+        self.assertEqual((self.held_in_cleanup, self.leases), ({1, 2}, set()))
+
+    async def test_inner_loss_leaves_the_outer_block_guarded(self):
+        with self.assertRaisesRegex(coordkv.GrantLostError, "outer"):
+            async with self.aio.lock("outer") as outer:
+                with self.assertRaisesRegex(coordkv.GrantLostError, "inner"):
+                    async with self.aio.lock("inner") as inner:
+                        inner._loss.happen("not_holder", "broken")
+                        await asyncio.Future()
+
+                outer._loss.happen("not_holder", "broken")
+                await asyncio.Future()
+
+    async def test_cancelling_all_tasks_spares_the_cleanup_of_a_job(self):
+        others = asyncio.all_tasks()
+        worker = asyncio.create_task(self.aio.work("q", self.wait_and_clean_up))
+        await self.working.wait()
+        for task in asyncio.all_tasks() - others:  # as asyncio.run does at its end
+            task.cancel()
+
+        with self.assertRaises(asyncio.CancelledError):
+            await worker
+        await self.aio.close()
+        self.assertEqual(self.held_in_cleanup, {1})
+        self.assertEqual([r.target for r in self.requests("/item")], ["/item/release"])
+
+    async def test_job_that_has_just_finished_is_acknowledged(self):
+        async def job(_):
+            asyncio.get_running_loop().call_soon(worker.cancel)
+
+        worker = asyncio.create_task(self.aio.work("q", job))
+        with self.assertRaises(asyncio.CancelledError):
+            await worker
+        await self.aio.close()
+        self.assertEqual([r.target for r in self.requests("/item")], ["/item/ack?token=1"])
+
+    async def test_blocking_wait_is_refused_only_on_the_loop(self):
+        async with self.aio.lock("l") as grant:
+            self.assertRaisesRegex(RuntimeError, "asyncio.sleep", grant.lost.wait)
+            self.assertFalse(await asyncio.to_thread(grant.lost.wait, 0))
+
+    async def test_registration_in_a_block_or_a_task(self):
+        async with self.aio.register("web", id="a", address="h", port=1):
+            await asyncio.create_task(self.aio.register("web", id="b", address="h", port=1))
+            self.assertEqual(self.leases, {1, 2})
+        self.assertEqual(self.leases, {2})

@@ -1,0 +1,84 @@
+import asyncio
+import gc
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from unittest import mock
+
+import coordkv
+from coordkv._grantlease import GrantLease
+
+from .fake import FakeCluster
+
+
+def with_statement(lock):
+    with lock as grant:
+        yield grant
+
+
+def exit_stack(lock):
+    with ExitStack() as stack:
+        yield stack.enter_context(lock)
+
+
+class BlocksTest(FakeCluster):
+    def test_each_block_of_a_shared_object_ends_its_own_grant(self):
+        lock = self.client.lock("l", limit=3)
+        for form in [with_statement, exit_stack]:
+            blocks = [form(lock) for _ in range(3)]
+            with ThreadPoolExecutor(1) as pool:
+                tokens = [grant.token for grant in pool.map(next, blocks)]
+
+            held = set(tokens)
+            for index in [1, 2, 0]:
+                self.assertEqual(self.leases, held)
+                next(blocks[index], None)
+                held.remove(tokens[index])
+            self.assertEqual(self.leases, set())
+
+    def test_abandoned_generator_releases(self):
+        lock = self.client.lock("l")
+        next(with_statement(lock))
+        gc.collect()
+        self.assertEqual(self.leases, set())
+
+    def test_interrupted_release_is_finished_by_the_lease(self):
+        interrupts = iter([True])
+        cancel = GrantLease.cancel
+
+        def interrupted(lease):
+            if next(interrupts, False):
+                raise KeyboardInterrupt
+            cancel(lease)
+
+        self.patch(mock.patch.object(GrantLease, "cancel", interrupted))
+        with self.assertRaises(KeyboardInterrupt), self.client.lock("l") as grant:
+            pass
+        grant._scope.join()
+        self.assertEqual(self.leases, set())
+
+    def test_grant_is_lost_by_the_clock_alone(self):
+        with self.assertRaises(coordkv.GrantLostError), self.client.lock("l") as grant:
+            with mock.patch("time.monotonic", return_value=1e12):
+                self.assertTrue(grant.lost)
+
+    def test_only_an_orderly_stop_keeps_the_attempt(self):
+        greenlet_exit = type("GreenletExit", (BaseException,), {})
+        orderly = [KeyboardInterrupt(), SystemExit(0), greenlet_exit()]
+        for error in [*orderly, SystemExit(1), BaseException()]:
+            self.sent.clear()
+            self.assertRaises(type(error), self.client.work, "q", mock.Mock(side_effect=error))
+            self.assertEqual(bool(self.requests("/item/release")), error in orderly, repr(error))
+
+    def test_interrupted_acknowledgement_is_sent_by_the_lease(self):
+        self.failures["/item/ack"] = iter([SystemExit(0)])
+        self.assertRaises(SystemExit, self.client.work, "q", lambda item: None)
+        self.assertEqual([r.target for r in self.requests("/item")], 2 * ["/item/ack?token=1"])
+
+    def test_lock_in_an_event_loop_warns_once(self):
+        async def main():
+            with self.client.lock("a"), self.client.lock("b"):
+                pass
+
+        with self.assertLogs("coordkv") as logs:
+            asyncio.run(main())
+        self.assertEqual(["coordkv.aio" in line for line in logs.output], [True])
