@@ -7,13 +7,13 @@ import time
 from dataclasses import replace
 from typing import Generic
 
-from ._errors import CoordError, unreachable
+from ._errors import CoordError, OutcomeUnknownError, unreachable
 from ._grant import Held, Item
 from ._grantlease import GrantLease, H
 from ._lease import ENDED
 from ._scope import Backoff, Scope
 from ._transport import PATIENCE, Request, Transport
-from ._values import url
+from ._values import Json, url
 
 TAKEN = ("lock_held", "node_exists", "no_space", "quota_exceeded")
 
@@ -30,6 +30,7 @@ class Holder(Scope, Generic[H]):
 
     lease: GrantLease  # the newest
     _leased = False
+    _in_doubt = False  # a request may have been granted without our knowledge
 
     def __init__(
         self,
@@ -72,12 +73,12 @@ class Holder(Scope, Generic[H]):
             trouble = (error._temporary and self.transport.reached) or error.code in ENDED
             limit = end if trouble else began + wait
             if not (trouble or error.code in TAKEN) or time.monotonic() >= limit:
-                raise error
+                raise self._explain(error)
 
             patience = min(1.5 * patience, max(PATIENCE, self.transport.timeout))
             backoff.wait(error, limit)
             if time.monotonic() >= end:
-                raise error
+                raise self._explain(error)
 
     def _attempt(self, wait_until: float, end: float, patience: float) -> H | None:
         if not self._leased:
@@ -94,7 +95,7 @@ class Holder(Scope, Generic[H]):
             request = replace(request, target=url(request.target, wait=exact), wait=left)
         patience = min(patience, max(PATIENCE, end - time.monotonic() - request.wait))
 
-        response = self.lease.ask(self._kind, request, patience)
+        response = self._ask(request, patience)
         if not response:
             return None
         if response.get("begun") is False:
@@ -104,6 +105,24 @@ class Holder(Scope, Generic[H]):
 
         self._earlier.clear()
         return self.lease.enter(self._kind(self.lease, self.what, response), patience)
+
+    def _ask(self, request: Request, patience: float) -> Json | None:
+        try:
+            return self.lease.ask(self._kind, request, patience)
+        except CoordError as error:
+            self._in_doubt = self._in_doubt or error._outcome == "unknown"
+            raise
+
+    def _explain(self, error: CoordError) -> CoordError:
+        """A minimum hold outlasts its lease, so lock_held may not mean that another block ran."""
+        if not (
+            error.code == "lock_held" and self._in_doubt and "at_least=" in self._request.target
+        ):
+            return error
+
+        detail = f"{self.what} is taken, perhaps by this call, because a response was lost"
+        hint = "The block hasn't run. Try again after the minimum hold."
+        return OutcomeUnknownError("outcome_unknown", detail, hint)
 
     def report(self, held: Held, request: Request) -> None:
         """Sends the result of a finished job. Its token makes retries safe.
