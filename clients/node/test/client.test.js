@@ -1,0 +1,127 @@
+import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
+import { getEventListeners } from "node:events";
+import { test } from "node:test";
+import { SILENCE, fake, sleep, time, timers } from "./fake.js";
+
+const RELEASE = "DELETE /v1/leases/s-1";
+const nothing = () => {};
+
+test("endpoints get a default port, and names are escaped", async () => {
+  const { client, sent } = fake(nothing, { endpoints: "[::1]/coord/" });
+  await client.get("/a b/?ä");
+  const [{ host, port, path }] = sent;
+  deepEqual([host, port, path], ["::1", "7070", "/coord/v1/nodes/a%20b/%3F%C3%A4"]);
+});
+
+test("wrong settings and arguments are refused before any request", async () => {
+  for (const options of [{ endpoints: "a/v1" }, { token: "x" }, { graceMs: -1 }, { grace: 1 }]) {
+    throws(() => fake(nothing, options), TypeError);
+  }
+
+  const { client, sent } = fake();
+  await rejects(client.txn([{ op: "delete", path: "/a", version: undefined }]), TypeError);
+  await rejects(client.txn([], { checks: [{ path: "/a", absent: null }] }), TypeError);
+  await rejects(client.push("a", "", { fence: undefined }), TypeError);
+  await rejects(client.once("a", nothing, {}), TypeError);
+  await rejects(client.work("a", async function* () {}), TypeError);
+  deepEqual(sent, []);
+});
+
+test("a write is retried at the next member with its key, and never without one", async () => {
+  const { client, sent, times } = fake((route) => (route.startsWith("GET") ? null : SILENCE));
+  await rejects(client.set("/a", ""), { name: "OutcomeUnknownError" });
+  const [first, second] = sent.filter(({ method }) => method === "PUT");
+  deepEqual([first.host, second.host], ["one", "two"]);
+  ok(first.headers["idempotency-key"]);
+  deepEqual(second.headers, first.headers);
+
+  await rejects(client.request("POST", "/other"), { name: "OutcomeUnknownError" });
+  equal(times("POST /other").length, 1);
+});
+
+for (const [name, responses, call] of [
+  ["200 calls", 0, (client) => Promise.any(Array.from({ length: 200 }, () => client.get("/")))],
+  ["trying a lock", 1, (client) => client.lock("a", nothing, { waitMs: 0 })],
+  ["the end of a lock", 2, (client) => client.lock("a", nothing)],
+  ["a stop during an ack", 2, (c) => c.work("a", () => void sleep(1).then(() => c.close()))],
+]) {
+  test(`in an outage, one timeout is enough for ${name}`, async () => {
+    const { client, sent } = fake(() => (sent.length > responses ? SILENCE : null));
+    await call(client).catch(nothing);
+    ok(time > 9000 && time < 11_000, `took ${time} ms`);
+    await client.close();
+    equal(timers.size, 0);
+  });
+}
+
+for (const [drainMs, jobMs, route, at] of [
+  [9000, 5000, "DELETE /ack", 5000],
+  [0, 1000, "POST /release", 1000],
+  [1000, 2000, "POST /release", 2000],
+  [1000, 9000, "POST /release", 4001],
+]) {
+  test(`with a drain of ${drainMs} ms, a job of ${jobMs} ms ends with ${route}`, async () => {
+    const { client, sent } = fake();
+    const working = client.work("a", () => sleep(jobMs), { drainMs });
+    await sleep(1);
+    await Promise.race([client.close(), client.close()]);
+    equal(time, at);
+
+    await working;
+    const routes = sent.map((it) => it.route).filter((it) => it !== "PUT /renew");
+    deepEqual(routes.slice(2), [route, RELEASE]);
+    equal(timers.size, 0);
+  });
+}
+
+test("a grant that arrives during close is released unused", async () => {
+  const { client, times } = fake((route) => (/receive|locks/.test(route) ? sleep(100) : null));
+  const calls = [client.work("a", nothing), rejects(client.lock("a", nothing))];
+  await sleep(1);
+  await client.close();
+  deepEqual([times("POST /release"), times(RELEASE)], [[100], [100, 100]]);
+  await Promise.all(calls);
+});
+
+test("close inside a block waits out the grace, and a later error is the cause", async () => {
+  const { client, times } = fake();
+  const locking = client.lock("a", () => client.close().then(() => Promise.reject("late")));
+  await rejects(locking, { name: "GrantLostError", cause: "late" });
+  deepEqual(times(RELEASE), [3000]);
+});
+
+test("after its signal, a lock is renewed a second after each renewal was sent", async () => {
+  const { client, times } = fake((route) => (route === "POST /renew" ? sleep(400) : null));
+  const stop = new AbortController();
+  void sleep(1).then(() => stop.abort(new Error("stop")));
+  await rejects(client.lock("a", () => sleep(4500), { signal: stop.signal }), { message: "stop" });
+  deepEqual([times("POST /renew"), times(RELEASE)], [[1000, 2000, 3000, 4000], [4500]]);
+});
+
+test("a job that returns a generator fails, also if onWarning throws", async (t) => {
+  const fallback = t.mock.method(process, "emitWarning", nothing);
+  const respond = (route) => void (route.includes("/ack") && client.close());
+  const { client, times } = fake(respond, { onWarning: JSON.parse });
+  await client.work("a", () => (function* () {})());
+  deepEqual([times("POST /ack/fail"), fallback.mock.callCount()], [[0], 1]);
+});
+
+test("not_holder at the end of a run is a loss, unless a response was lost", async () => {
+  const gone = { code: "not_holder", outcome: "decided" };
+  const ends = [gone, SILENCE, gone];
+  const { client } = fake((route) => (route === "POST /end" ? ends.shift() : null));
+  await rejects(client.once("a", nothing, { everyMs: 1 }), { name: "GrantLostError" });
+  equal(await client.once("a", nothing, { everyMs: 1 }), true);
+});
+
+test("watches share one listener of a signal, and return() ends their wait", async () => {
+  const { client } = fake((_, { path }) => (/since/.test(path) ? SILENCE : { events: [], next: 1 }));
+  const { signal } = new AbortController();
+  const watches = [await client.watch("/a", { signal }), await client.watch("/b", { signal })];
+  for (const watch of watches) void watch.next();
+  await sleep(1);
+  equal(getEventListeners(signal, "abort").length, 1);
+
+  for (const watch of watches) await watch.return();
+  deepEqual([time, getEventListeners(signal, "abort")], [1, []]);
+});
