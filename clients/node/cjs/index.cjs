@@ -784,6 +784,9 @@ var GrantLease = class extends Lease {
    * @type {{ member: number, checked: number, forItem?: boolean, response: Promise<any> } | null}
    */
   #waiting = null;
+  get granted() {
+    return Boolean(this.#held);
+  }
   /**
    * Returns the grant, or else the response.
    * @param {string} what @param {Request} request @param {number} patience
@@ -901,6 +904,8 @@ var Holder = class extends Scope {
   #previous;
   #leftOver = false;
   // an earlier lease couldn't be closed
+  #inDoubt = false;
+  // a failed request may have been granted
   /** @type {{ held: Held, ended: Promise<void> } | undefined} */
   #block;
   /** @type {Promise<unknown> | undefined} */
@@ -951,11 +956,22 @@ var Holder = class extends Scope {
         const outage = temporary.has(error) && this.transport.reached;
         const trouble = outage || ENDED.includes(error.code);
         const left = (trouble ? limit : began + wait) - now();
-        if (!(trouble || TAKEN.includes(error.code)) || left <= 0) throw error;
+        if (!(trouble || TAKEN.includes(error.code)) || left <= 0) throw this.#explain(error);
         patience = Math.min(1.5 * patience, Math.max(PATIENCE, timeout));
         await this.backoff.wait(error, left);
       }
     }
+  }
+  /**
+   * A minimum hold outlasts its lease, so lock_held may not mean that another block has run.
+   * @param {CoordError} error
+   */
+  #explain(error) {
+    const mayBeOurs = this.#inDoubt && this.request.target.includes("at_least=");
+    if (error.code !== "lock_held" || !mayBeOurs) return error;
+    const detail = `${this.what} is taken, perhaps by this call, because a response was lost`;
+    const hint = "The function hasn't run. Try again after the minimum hold.";
+    return new OutcomeUnknownError("outcome_unknown", detail, hint);
   }
   /**
    * @param {number} end of the wait @param {number} limit of the retries in an outage
@@ -972,7 +988,10 @@ var Holder = class extends Scope {
       request = { ...request, target: url(request.target, { wait: exact }), wait: left };
     }
     patience = Math.min(patience, Math.max(limit - now() - (request.wait ?? 0), 1e3));
-    const result = await lease.acquire(this.what, request, patience);
+    const result = await lease.acquire(this.what, request, patience).catch((error) => {
+      this.#inDoubt ||= lease.granted || problems.get(error)?.outcome === "unknown";
+      throw error;
+    });
     if (result instanceof Held) return result;
     if (result?.state === "running" && this.#leftOver) {
       throw unreachable(`can't tell if ${this.what} runs elsewhere, because a response was lost`);

@@ -23,6 +23,10 @@ export class GrantLease extends Lease {
    */
   #waiting = null;
 
+  get granted() {
+    return Boolean(this.#held);
+  }
+
   /**
    * Returns the grant, or else the response.
    * @param {string} what @param {Request} request @param {number} patience

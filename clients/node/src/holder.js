@@ -1,7 +1,8 @@
 // The rules for holders, which are the same for locks, terms, runs, instances and items.
 import { inspect } from "node:util";
 import { now, within } from "./clock.js";
-import { CoordError, GrantLostError, ours, problems, temporary, unreachable } from "./errors.js";
+import { CoordError, GrantLostError, OutcomeUnknownError } from "./errors.js";
+import { ours, problems, temporary, unreachable } from "./errors.js";
 import { Held } from "./grant.js";
 import { GrantLease } from "./grantlease.js";
 import { ENDED } from "./lease.js";
@@ -25,6 +26,7 @@ export class Holder extends Scope {
   /** @type {GrantLease | undefined} */
   #previous;
   #leftOver = false; // an earlier lease couldn't be closed
+  #inDoubt = false; // a failed request may have been granted
   /** @type {{ held: Held, ended: Promise<void> } | undefined} */
   #block;
   /** @type {Promise<unknown> | undefined} */
@@ -80,11 +82,24 @@ export class Holder extends Scope {
         const outage = temporary.has(error) && this.transport.reached;
         const trouble = outage || ENDED.includes(error.code);
         const left = (trouble ? limit : began + wait) - now();
-        if (!(trouble || TAKEN.includes(error.code)) || left <= 0) throw error;
+        if (!(trouble || TAKEN.includes(error.code)) || left <= 0) throw this.#explain(error);
         patience = Math.min(1.5 * patience, Math.max(PATIENCE, timeout));
         await this.backoff.wait(error, left);
       }
     }
+  }
+
+  /**
+   * A minimum hold outlasts its lease, so lock_held may not mean that another block has run.
+   * @param {CoordError} error
+   */
+  #explain(error) {
+    const mayBeOurs = this.#inDoubt && this.request.target.includes("at_least=");
+    if (error.code !== "lock_held" || !mayBeOurs) return error;
+
+    const detail = `${this.what} is taken, perhaps by this call, because a response was lost`;
+    const hint = "The function hasn't run. Try again after the minimum hold.";
+    return new OutcomeUnknownError("outcome_unknown", detail, hint);
   }
 
   /**
@@ -104,7 +119,10 @@ export class Holder extends Scope {
     }
     patience = Math.min(patience, Math.max(limit - now() - (request.wait ?? 0), 1000));
 
-    const result = await lease.acquire(this.what, request, patience);
+    const result = await lease.acquire(this.what, request, patience).catch((error) => {
+      this.#inDoubt ||= lease.granted || problems.get(error)?.outcome === "unknown";
+      throw error;
+    });
     if (result instanceof Held) return result;
     if (result?.state === "running" && this.#leftOver) {
       throw unreachable(`can't tell if ${this.what} runs elsewhere, because a response was lost`);

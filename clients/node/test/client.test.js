@@ -125,3 +125,16 @@ test("watches share one listener of a signal, and return() ends their wait", asy
   for (const watch of watches) await watch.return();
   deepEqual([time, getEventListeners(signal, "abort")], [1, []]);
 });
+
+test("a minimum hold that may be the call's own isn't reported as lock_held", async () => {
+  const held = { code: "lock_held", outcome: "decided" };
+  const responses = [held, SILENCE, held];
+  const { client } = fake((route) => (route.includes("locks") ? responses.shift() : null));
+  for (const code of ["lock_held", "outcome_unknown"]) {
+    await rejects(client.lock("a", nothing, { atLeastMs: 60_000, waitMs: 0 }), { code });
+  }
+});
+
+test("a program's fake clock costs no grant", async (t) => {
+  await fake().client.lock("a", () => t.mock.method(performance, "now", () => 1e9));
+});
