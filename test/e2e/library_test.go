@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"flag"
+	"strings"
 	"testing"
 
 	"github.com/coord-kv/coord/test/testenv"
@@ -16,6 +17,9 @@ var allLanguages = []language{
 	{"node", "node", "testdata/driver.mjs", "../../docs/examples/holder.mjs"},
 }
 
+// asyncio runs on the blocking library's transport, so the faults of members needn't be repeated.
+var asyncio = language{name: "asyncio", program: "python3", driver: "testdata/aiodriver.py"}
+
 func needLanguages(t *testing.T) {
 	if !*languages {
 		t.Skip("the test needs the flag -languages")
@@ -26,7 +30,7 @@ func needLanguages(t *testing.T) {
 
 type libraryScenario struct {
 	name string
-	only string // a language; "" for all
+	only string // languages; "" for all
 	play func(*stage)
 }
 
@@ -40,6 +44,7 @@ func TestLanguagesCalls(t *testing.T) {
 		{"odd-names", "", libraryOddNames},
 		{"pages", "", libraryPages},
 		{"txn", "", libraryTxn},
+		{"unset-conditions", "", libraryUnsetConditions},
 		{"watch", "", libraryWatch},
 		{"watch-gap", "", libraryWatchGap},
 		{"denied", "", libraryDenied},
@@ -54,28 +59,61 @@ func TestLanguagesCalls(t *testing.T) {
 		{"keys-replaced", "", libraryKeysReplaced},
 		{"keys-before-upgrade", "", libraryKeysBeforeUpgrade},
 		{"lock", "", libraryLock},
+		{"semaphore", "", librarySemaphore},
+		{"shared-lock", "", librarySharedLock},
+		{"minimum-hold", "", libraryMinimumHold},
+		{"lost-minimum-hold", "", libraryLostMinimumHold},
 		{"broken-lock", "", libraryBrokenLock},
 		{"failed-check", "", libraryFailedCheck},
 		{"inner-lock", "", libraryInnerLock},
 		{"cut-off", "", libraryCutOff},
 		{"election", "", libraryElection},
+		{"error-after-loss", "", libraryErrorAfterLoss},
 		{"services", "", libraryServices},
 		{"config", "", libraryConfig},
+		{"slow-callback", "", librarySlowCallback},
 		{"queue", "", libraryQueue},
+		{"push-options", "", libraryPushOptions},
+		{"lost-item", "", libraryLostItem},
+		{"futures", "", libraryFutures},
+		{"generators", "", libraryGenerators},
+		{"cancelled-job", "", libraryCancelledJob},
+		{"once", "", libraryOnce},
+		{"once-lost", "", libraryOnceLost},
+		{"once-lost-responses", "", libraryOnceLostResponses},
+		{"once-outage", "", libraryOnceOutage},
+		{"once-long", "", libraryOnceLong},
+		{"time-limits", "", libraryTimeLimits},
+		{"renewal-turns", "", libraryRenewalTurns},
+		{"renewal-pace", "", libraryRenewalPace},
 		{"late-ack", "", libraryLateAck},
 		{"refused-ack", "", libraryRefusedAck},
 		{"proxy-error", "", libraryProxyError},
 		{"left-over-term", "", libraryLeftOverTerm},
 		{"left-over-instance", "", libraryLeftOverInstance},
 		{"close", "", libraryClose},
+		{"grace", "", libraryGrace},
+		{"drain", "", libraryDrain},
+		{"drain-limit", "", libraryDrainLimit},
+		{"item-during-stop", "", libraryItemDuringStop},
+		{"close-during-ack", "", libraryCloseDuringAck},
+		{"worker-restarts", "", libraryWorkerRestarts},
 		{"concurrent", "", libraryConcurrent},
 		{"job-exit", "python", libraryJobExit},
-		{"fork", "python", libraryFork},
+		{"fork", "python asyncio", libraryFork},
+		{"forked-config", "python asyncio", libraryForkedConfig},
+		{"forked-job", "python", libraryForkedJob},
+		{"exit", "python asyncio", libraryExit},
 		{"blocked-loop", "node", libraryBlockedLoop},
-		{"abort", "node", libraryAbort},
+		{"failing-warning", "node", libraryFailingWarning},
+		{"abort", "node asyncio", libraryAbort},
+		{"abort-holders", "node asyncio", libraryAbortHolders},
+		{"abort-drain", "node", libraryAbortDrain},
+		{"cancel-drain", "asyncio", libraryCancelDrain},
+		{"cancel-waits", "asyncio", libraryCancelWaits},
 	} {
-		for _, l := range allLanguages {
-			if scenario.only != "" && scenario.only != l.name {
+		for _, l := range append([]language{asyncio}, allLanguages...) {
+			if scenario.only != "" && !strings.Contains(scenario.only, l.name) {
 				continue
 			}
 			t.Run(l.name+"/"+scenario.name, func(t *testing.T) {

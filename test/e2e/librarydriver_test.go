@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"slices"
@@ -23,12 +24,16 @@ import (
 //	Client           creates a client; the option ca is a file for the option tls
 //	show             returns the object's fields
 //	next             returns the next event of a watch, or null at its end
-//	end [FAILURE]    lets the block of a grant return, or raise an error; Python exits with a number
-//	lost             waits until a grant signals its loss
+//	end [FAILURE]    lets a block return, or raise an error; Python exits with a number
+//	lost             waits until a grant signals its loss; asyncio: until its block is cancelled
+//	swallow          asyncio: lets a cancelled block return, while end passes the cancellation on
 //	pause            stops the process, and checks the grant as its first step after SIGCONT
 //	stall FIFO       Node: blocks the event loop while it reads the pipe, and checks the grant
-//	AbortController  Node: creates an object for the option signal
-//	fork GRANT PATH  Python: uses the client in a child process
+//	AbortController  creates an object for the option signal; in asyncio, it cancels the calls
+//	fork STEP...     Python: makes the calls [OBJECT, VERB, ARGUMENT...] in a child process
+//	Lock NAME        Python: returns a lock without entering it
+//	enter            Python: enters such a lock, and leaves it
+//	reach VALUES     Python: waits until a configuration has these values
 //
 // A string that begins with "b:" stands for bytes, in Latin-1, and one with "@" for an object.
 type driver struct {
@@ -36,6 +41,7 @@ type driver struct {
 	cmd    *exec.Cmd
 	input  io.WriteCloser
 	exited chan struct{}
+	log    *liveLog
 
 	mu    sync.Mutex
 	calls []*driverCall
@@ -45,18 +51,21 @@ type driver struct {
 const (
 	aBlock    = "@block" // runs until the verb end
 	aCallback = "@callback"
+	aFuture   = "@future" // starts a block, and returns a Future, a task or a thenable for it
 )
 
-// named has the options of a call, with Python's names and units. It is the last argument.
+// named has the options of a call, with Python's names and units. A call merges several.
 type named map[string]any
 
 // dict is any other object of JSON.
 type dict = map[string]any
 
+const pythonLibrary = "PYTHONPATH=../../clients/python"
+
 func startDriver(t *testing.T, l language, env []string) *driver {
 	log := new(liveLog)
-	d := &driver{t: t, cmd: exec.Command(l.program, l.driver), exited: make(chan struct{})}
-	d.cmd.Env = append(os.Environ(), env...)
+	d := &driver{t: t, cmd: exec.Command(l.program, l.driver), log: log, exited: make(chan struct{})}
+	d.cmd.Env = slices.Concat(os.Environ(), env, []string{pythonLibrary})
 	d.cmd.Stderr = log
 	d.input = orPanic(d.cmd.StdinPipe())
 	output := orPanic(d.cmd.StdoutPipe())
@@ -130,6 +139,14 @@ func (c *driverCall) next() reply {
 	}
 }
 
+// pending checks that the call has neither ended nor entered another block.
+func (c *driverCall) pending() {
+	c.driver.t.Helper()
+	if len(c.replies) > 0 {
+		c.driver.t.Fatalf("%v; want no reply yet", c.next())
+	}
+}
+
 // granted waits until the library enters the call's block, and returns the grant.
 func (c *driverCall) granted() reply {
 	c.driver.t.Helper()
@@ -160,7 +177,7 @@ func (r reply) begin(verb string, args ...any) *driverCall {
 	positional, options := []any{}, named{}
 	for _, arg := range args {
 		if o, ok := arg.(named); ok {
-			options = o
+			maps.Copy(options, o)
 		} else {
 			positional = append(positional, arg)
 		}

@@ -111,6 +111,22 @@ func libraryTxn(s *stage) {
 	c.do("txn", []dict{set, get}, ifVersion(0)).is([]dict{{"op": "set"}, {"data": "b:text"}})
 }
 
+func libraryUnsetConditions(s *stage) {
+	c, unset := s.client(nil), []any{nil}
+	if s.language.name == "node" {
+		unset = append(unset, "@undefined")
+	}
+
+	set := []dict{{"op": "set", "path": s.dir, "data": "unguarded"}}
+	for _, value := range unset {
+		for _, field := range []string{"version", "absent"} {
+			c.try("txn", set, named{"checks": []dict{{"path": s.dir, field: value}}}).raises("TypeError")
+		}
+		c.try("txn", []dict{{"op": "delete", "path": s.dir, "version": value}}).raises("TypeError")
+	}
+	c.do("get", s.dir).is(dict{"data": "b:"})
+}
+
 func libraryWatch(s *stage) {
 	c, path := s.client(nil), s.dir+"/a"
 	single := c.do("watch", s.dir)
@@ -129,11 +145,9 @@ func libraryWatch(s *stage) {
 	single.do("next").is(changed)
 	all.do("next").is(changed)
 
-	if s.language.name == "python" { // Node has a signal instead
-		waiting := single.begin("next")
-		single.do("close")
-		waiting.next().expect("result").is(nil)
-	}
+	waiting := single.begin("next")
+	single.do("close")
+	waiting.next().expect("result").is(nil)
 
 	s.force("DELETE", "/v1/rules"+s.dir)
 	all.try("next").fails("denied")
@@ -180,6 +194,7 @@ func everyCall(name string) map[string][]any {
 		"config":    {name},
 		"push":      {name, "x"},
 		"work":      {name, aBlock},
+		"once":      {name, aBlock, hourly},
 		"request":   {"GET", "/v1/counters" + path},
 	}
 }

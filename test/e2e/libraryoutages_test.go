@@ -9,13 +9,13 @@ import (
 // libraryLateAck ends a job in an outage that is longer than the client's timeout.
 func libraryLateAck(s *stage) {
 	relay, items := s.startRelay(s.members[0], passAll), "/v1/queues"+s.dir+"/items"
-	c := s.client(named{"timeout": 2}, "COORD_ENDPOINTS="+relay.url)
+	c := s.client(named{"timeout": 2}, relay.only())
 	s.await("the client reaches a member", func() bool { return c.try("get", s.dir).Kind == "result" })
 	s.write("POST", items, "first")
 	worker := c.begin("work", s.name, aBlock)
 	item := worker.granted()
 
-	relay.refuse(func(*http.Request) int { return http.StatusServiceUnavailable })
+	relay.refuse(refuseAll)
 	item.do("end")
 	for range 2 { // each call uses up the timeout
 		c.try("get", s.dir).fails("unreachable")

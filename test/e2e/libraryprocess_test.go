@@ -3,51 +3,9 @@ package e2e
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"syscall"
 )
-
-// libraryClose closes a client that holds and waits for everything, and whose blocks don't end.
-func libraryClose(s *stage) {
-	c := s.client(nil)
-	s.write("PUT", "/v1/config"+s.dir, `{"values":{"a":"1"}}`)
-	c.do("config", s.name)
-	c.do("register", s.name, anInstance)
-	c.do("push", s.name, "x")
-	watching := c.do("watch", s.dir).begin("next")
-
-	holders, waiters := map[string]*driverCall{}, map[string]*driverCall{}
-	grants := map[string]reply{}
-	for _, verb := range []string{"lock", "elect", "work"} {
-		holders[verb] = c.begin(verb, s.name, aBlock)
-		grants[verb] = holders[verb].granted()
-		waiters[verb] = c.begin(verb, s.name, aBlock)
-	}
-	s.awaitList("/v1/locks"+s.dir, "waiters", 1)
-	s.awaitList("/v1/elections"+s.dir, "candidates", 1)
-
-	c.do("close")
-	next := c.driver.client(nil)
-	next.do("register", s.name, anInstance)
-	for verb, grant := range grants {
-		grant.do("lost")
-		successor := next.begin(verb, s.name, aBlock).granted()
-		if verb == "work" {
-			successor.is(dict{"attempts": grant.number("attempts")})
-		}
-		grant.do("end")
-	}
-
-	holders["lock"].next().raises("GrantLostError")
-	waiters["lock"].next().fails("closed")
-	for _, call := range []*driverCall{holders["elect"], waiters["elect"], holders["work"], waiters["work"], watching} {
-		call.next().expect("result").is(nil)
-	}
-	c.try("get", s.dir).fails("closed")
-	c.do("close")
-
-	next.do("close")
-	c.driver.expectExit()
-}
 
 // libraryConcurrent uses one client from many threads or tasks. Each must get its own response.
 func libraryConcurrent(s *stage) {
@@ -71,31 +29,95 @@ func libraryConcurrent(s *stage) {
 
 // libraryFork lets a child use and close its parent's client, which must not harm the parent.
 func libraryFork(s *stage) {
+	s.allow("/locks" + s.dir + "-free")
+	s.settle()
 	c := s.client(nil)
-	locking := c.begin("lock", s.name, aBlock)
-	grant := locking.granted()
+	locking, grant := s.hold(c, "lock", aBlock, nil)
+	registration := c.do("register", s.name, anInstance)
+	watch := c.do("watch", s.dir)
+	c.do("create", s.dir+"/parent") // opens a lease for keys
 
-	c.do("fork", grant, s.dir).is([]dict{{"code": "forked"}, {"code": "forked"}, {"path": s.dir}})
+	forked := dict{"code": "forked"}
+	c.do("fork",
+		[]any{c, "set", s.dir, "child"},
+		[]any{c.do("Lock", s.name+"-free"), "enter"},
+		[]any{grant, "check"},
+		[]any{watch, "next"},
+		[]any{registration, "close"},
+		[]any{c, "close"},
+	).is([]any{dict{"path": s.dir}, nil, forked, forked, nil, nil})
 
+	watch.do("next").is(dict{"data": "b:child"})
 	c.do("set", s.dir, "x", named{"fence": grant})
+	c.do("instances", s.name).is([]named{anInstance})
 	grant.do("end")
 	locking.next().expect("result")
 }
 
-// libraryJobExit shows that an item can't end one worker after the other for ever.
+func libraryForkedConfig(s *stage) {
+	c := s.client(nil)
+	watch := c.do("watch", s.dir)
+	child := c.begin("fork", []any{c, "set", s.dir, "forked"}, []any{c.do("config", s.name), "reach", dict{"a": "1"}})
+	watch.do("next")
+
+	s.write("PUT", "/v1/config"+s.dir, `{"values":{"a":"1"}}`)
+	child.next().is([]any{dict{"path": s.dir}, nil})
+}
+
+// libraryForkedJob: if the child saw a plain loss, it would return, and the parent would
+// acknowledge unfinished work.
+func libraryForkedJob(s *stage) {
+	c := s.client(named{"session_ttl": shortestTTL})
+	_, item := s.hold(c, "work", aBlock, nil)
+
+	child := c.do("fork", []any{item, "lost"})
+	if item.try("check").Kind == "result" { // a slow machine can cause a real loss
+		child.is([]dict{{"code": "forked"}})
+	}
+}
+
+// libraryExit ends a program that hasn't closed its client, and whose blocks don't end.
+func libraryExit(s *stage) {
+	s.repeat("an exit releases everything within its limit", func(s *stage) bool {
+		c := s.client(named{"grace": 0.1})
+		c.do("register", s.name, anInstance)
+		for verb, options := range map[string]named{"lock": nil, "elect": nil, "once": nil, "work": draining} {
+			s.hold(c, verb, aBlock, options)
+		}
+
+		c.driver.expectExit()
+		if slices.ContainsFunc(blockVerbs, s.held) {
+			return false
+		}
+
+		next := s.client(nil)
+		s.expectUntried(next.driver)
+		return next.do("instances", s.name).has([]dict{})
+	})
+}
+
+// libraryJobExit shows that only an orderly stop keeps the attempt. Otherwise an item could end one
+// worker after the other for ever.
 func libraryJobExit(s *stage) {
 	c := s.client(nil)
-	s.operate("PUT", "/v1/queues"+s.dir+"?max_attempts=1000&retry_delay=0s", "")
-	c.do("push", s.name, "x")
+	s.operate("PUT", "/v1/queues"+s.dir+"?retry_delay=0s", "")
+	worker, item := s.hold(c, "work", aBlock, nil)
 
-	worker := c.begin("work", s.name, aBlock)
-	first := worker.granted()
-	first.do("end", 1)
-	worker.next().raises("SystemExit")
+	for _, exit := range []struct {
+		failure any
+		class   string
+		cost    int64
+	}{
+		{0, "SystemExit", 0},
+		{"KeyboardInterrupt", "KeyboardInterrupt", 0},
+		{1, "SystemExit", 1},
+		{"BaseException", "BaseException", 1},
+	} {
+		item.do("end", exit.failure)
+		worker.next().raises(exit.class)
 
-	second := c.begin("work", s.name, aBlock).granted()
-	if second.number("attempts") <= first.number("attempts") {
-		s.t.Errorf("after sys.exit(1), %v; want more attempts than %d", second, first.number("attempts"))
+		worker = c.begin("work", s.name, aBlock)
+		item = worker.granted().is(dict{"attempts": item.number("attempts") + exit.cost})
 	}
 }
 
@@ -115,31 +137,4 @@ func libraryBlockedLoop(s *stage) {
 
 	grant.do("end")
 	locking.next().raises("GrantLostError")
-}
-
-// libraryAbort ends each kind of wait with the option signal. The client stays usable.
-func libraryAbort(s *stage) {
-	c := s.client(nil)
-	held := c.begin("lock", s.name, aBlock).granted()
-	c.begin("elect", s.name, aBlock).granted()
-
-	controller := c.do("AbortController")
-	signal := named{"signal": controller}
-	locking := c.begin("lock", s.name, aBlock, signal)
-	loops := []*driverCall{
-		c.begin("elect", s.name, aBlock, signal),
-		c.begin("work", s.name, aBlock, signal),
-		c.do("watch", s.dir, signal).begin("next"),
-	}
-	s.awaitList("/v1/locks"+s.dir, "waiters", 1)
-	s.awaitList("/v1/elections"+s.dir, "candidates", 1)
-
-	controller.do("abort")
-	locking.next().raises("AbortError")
-	for _, call := range loops {
-		call.next().expect("result")
-	}
-	s.awaitList("/v1/locks"+s.dir, "waiters", 0)
-	s.awaitList("/v1/elections"+s.dir, "candidates", 0)
-	c.do("set", s.dir, "x", named{"fence": held})
 }

@@ -29,6 +29,56 @@ func libraryLock(s *stage) {
 	s.awaitList("/v1/locks"+s.dir, "holders", 0)
 }
 
+func librarySemaphore(s *stage)  { s.holdTogether(named{"limit": 2}, named{"limit": 2}) }
+func librarySharedLock(s *stage) { s.holdTogether(named{"shared": true}, nil) }
+
+// holdTogether gives a lock two holders, and lets a third call wait.
+func (s *stage) holdTogether(holder, waiter named) {
+	var renewed renewals
+	c, _ := s.relayed(renewed.pass)
+	first, kept := s.hold(c, "lock", aBlock, holder)
+	second, broken := s.hold(c, "lock", aBlock, holder)
+	c.try("lock", s.name, aBlock, waiter, named{"wait": 0}).fails("lock_held")
+
+	third := c.begin("lock", s.name, aBlock, waiter)
+	s.awaitRenewals(&renewed, 2)
+	c.do("set", s.dir, "x", named{"fence": broken})
+	third.pending()
+
+	s.breakLock(broken)
+	c.try("set", s.dir, "x", named{"fence": broken}).raises("GrantLostError")
+	broken.do("end")
+	second.next().raises("GrantLostError")
+
+	c.do("set", s.dir, "x", named{"fence": kept})
+	kept.do("end")
+	first.next().expect("result")
+	c.do("set", s.dir, "x", named{"fence": third.granted()})
+}
+
+func libraryMinimumHold(s *stage) {
+	var renewed renewals
+	c, _ := s.relayed(renewed.pass)
+	locking, grant := s.hold(c, "lock", aBlock, named{"at_least": forever})
+	s.awaitRenewals(&renewed, 1)
+	c.do("set", s.dir, "x", named{"fence": grant})
+
+	grant.do("end")
+	locking.next().expect("result")
+	c.try("set", s.dir, "x", named{"fence": grant}).raises("GrantLostError")
+	c.try("lock", s.name, aBlock, named{"wait": 0}).fails("lock_held")
+}
+
+// libraryLostMinimumHold: a grant that never arrived keeps the lock taken. With lock_held, the
+// caller would conclude that another has done the work.
+func libraryLostMinimumHold(s *stage) {
+	var lost atomic.Bool
+	c, _ := s.relayed(func(r *http.Response) bool {
+		return r.Request.URL.Path != "/v1/locks"+s.dir || r.StatusCode >= 300 || lost.Swap(true)
+	})
+	c.try("lock", s.name, aBlock, named{"at_least": forever, "wait": 0}).raises("OutcomeUnknownError")
+}
+
 func libraryBrokenLock(s *stage) {
 	c := s.client(nil)
 	afterBreak := func(step func(grant reply)) {
@@ -99,7 +149,7 @@ func libraryCutOff(s *stage) {
 		}
 		return true
 	})
-	campaign := s.client(named{"session_ttl": shortestTTL}, "COORD_ENDPOINTS="+relay.url).begin("elect", s.name, aBlock)
+	campaign := s.client(named{"session_ttl": shortestTTL}, relay.only()).begin("elect", s.name, aBlock)
 	term := campaign.granted()
 
 	cut.Store(true)
@@ -134,6 +184,32 @@ func libraryElection(s *stage) {
 	ann.granted().do("end", "the leader has failed")
 	ann.next().expect("error").is(dict{"message": "the leader has failed"})
 	s.await("nobody leads", func() bool { return c.do("leader", s.name).has(nil) })
+}
+
+// libraryErrorAfterLoss ends blocks as an HTTP client does that has its own error for an abort.
+func libraryErrorAfterLoss(s *stage) {
+	c, failure := s.client(nil), dict{"message": "the request was aborted"}
+	locking, grant := s.hold(c, "lock", aBlock, nil)
+	campaign, term := s.hold(c, "elect", aBlock, nil)
+	bob := c.begin("elect", s.name, aBlock, named{"candidate": "bob"})
+	s.awaitList("/v1/elections"+s.dir, "candidates", 1)
+
+	s.breakLock(grant)
+	s.force("POST", "/v1/elections"+s.dir+"/transfer?to=bob")
+	for _, lost := range []reply{grant, term} {
+		lost.do("lost")
+		lost.do("end", failure["message"])
+	}
+	bob.granted().do("end")
+
+	if s.language.name == "python" { // its signal causes no errors
+		locking.next().expect("error").is(failure)
+		campaign.next().expect("error").is(failure)
+		return
+	}
+	locking.next().is(dict{"cause": failure}).raises("GrantLostError")
+	campaign.granted()
+	s.awaitWarning(c.driver, "the request was aborted")
 }
 
 func libraryServices(s *stage) {
@@ -184,6 +260,24 @@ func libraryConfig(s *stage) {
 	following.next().expect("callback").is(blue)
 	config.do("show").is(dict{"values": blue, "error": nil})
 	config.do("close")
+}
+
+func librarySlowCallback(s *stage) {
+	following := s.client(nil).begin("config", s.name, named{"on_change": aBlock})
+	config := following.next().expect("result")
+	publish := func(n string) {
+		s.write("PUT", "/v1/config"+s.dir, `{"values":{"n":"`+n+`"}}`)
+		s.await("the values have "+n, func() bool { return config.do("show").has(dict{"values": dict{"n": n}}) })
+	}
+
+	publish("1")
+	slow := following.granted().is(dict{"n": "1"})
+	publish("2")
+	publish("3")
+	following.pending()
+
+	slow.do("end", "the callback has failed")
+	following.granted().is(dict{"n": "3"})
 }
 
 func libraryQueue(s *stage) {

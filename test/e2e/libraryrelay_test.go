@@ -82,7 +82,19 @@ func (r *relay) reopen() { r.refusal.Store(nil) }
 // relayed returns a client whose only endpoint is a new relay.
 func (s *stage) relayed(pass func(*http.Response) bool) (reply, *relay) {
 	r := s.startRelay(s.members[0], pass)
-	return s.client(nil, "COORD_ENDPOINTS="+r.url), r
+	return s.client(nil, r.only()), r
+}
+
+// only returns the variable that makes the relay a program's only endpoint.
+func (r *relay) only() string { return "COORD_ENDPOINTS=" + r.url }
+
+func refuseAll(*http.Request) int { return http.StatusServiceUnavailable }
+
+// ignoreAll acts like a frozen member.
+func ignoreAll(r *http.Request) int {
+	io.Copy(io.Discard, r.Body) // or the server doesn't notice a hang-up
+	<-r.Context().Done()
+	panic(http.ErrAbortHandler)
 }
 
 func passAll(*http.Response) bool { return true }

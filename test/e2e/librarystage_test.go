@@ -45,7 +45,7 @@ func urlsOf(members ...*process) (urls []string) {
 }
 
 // stage is what one scenario has of a cluster: an account that may write only one directory, and
-// one lock, election, queue, counter, service and configuration. All have the same name.
+// one lock, election, queue, job, counter, service and configuration. All have the same name.
 type stage struct {
 	*closedCluster
 	t         *testing.T
@@ -58,7 +58,7 @@ type stage struct {
 func (c *closedCluster) newStage(t *testing.T, l language, name string) *stage {
 	s := &stage{closedCluster: c, t: t, language: l, name: name, dir: "/" + name, desk: c.members[2]}
 	s.token = s.desk.admin(t, "accounts", "add", name)
-	for _, parent := range []string{"", "/locks", "/elections", "/queues", "/counters", "/services", "/config"} {
+	for _, parent := range []string{"", "/locks", "/elections", "/queues", "/counters", "/services", "/config", "/once"} {
 		s.allow(parent + s.dir)
 	}
 	s.operate("PUT", "/v1/nodes"+s.dir, "")
@@ -134,6 +134,22 @@ func (s *stage) await(what string, done func() bool) {
 	}
 }
 
+// repeat plays a scenario that a slow machine can spoil until it succeeds. Each round has its own
+// stage, because an earlier one may have left grants behind.
+func (s *stage) repeat(what string, play func(*stage) bool) {
+	s.t.Helper()
+	round := 0
+	s.await(what, func() bool {
+		round++
+		return play(s.newStage(s.t, s.language, fmt.Sprint(s.name, "-", round)))
+	})
+}
+
+func (s *stage) awaitWarning(d *driver, part string) {
+	s.t.Helper()
+	s.await("a warning has "+part, func() bool { return strings.Contains(d.log.String(), part) })
+}
+
 func (s *stage) caFile() string { return filepath.Join(s.certs, "ca.crt") }
 
 // variables returns the environment of a program. Later entries override earlier ones.
@@ -156,7 +172,7 @@ func (s *stage) client(options named, env ...string) reply {
 // grant, and no expiry hides a missing release.
 func (d *driver) client(options named) reply {
 	d.t.Helper()
-	all := named{"timeout": slowest.Seconds(), "session_ttl": 3600}
+	all := named{"timeout": slowest.Seconds(), "session_ttl": forever}
 	maps.Copy(all, options)
 	return reply{driver: d}.do("Client", all)
 }

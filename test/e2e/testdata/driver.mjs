@@ -1,5 +1,6 @@
 // Makes the calls that the scenarios in test/e2e send. librarydriver_test.go has the protocol.
 
+import assert from "node:assert";
 import { Buffer } from "node:buffer";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -7,6 +8,8 @@ import process from "node:process";
 import { createInterface } from "node:readline";
 
 import { Client } from "../../../clients/node/src/index.js";
+
+const TIMES = ["timeout", "sessionTtl", "wait", "grace", "drain", "atLeast", "delay", "every"];
 
 const objects = new Map();
 const endings = new Map();
@@ -18,7 +21,7 @@ function encode(value, key) {
   if (value === null || typeof value !== "object") return value ?? null;
   if (Buffer.isBuffer(value)) return `b:${value.toString("latin1")}`;
   if (Array.isArray(value)) return value.map(encode);
-  if (value instanceof Error) return { class: value.name, ...pick(value, ["message", "code", "hint"]) };
+  if (value instanceof Error) return { class: value.name, ...pick(value, ["message", "code", "hint", "cause"]) };
 
   const plain = [Object.prototype, null].includes(Object.getPrototypeOf(value));
   return pick(value, plain ? Object.keys(value) : ["id", "data", "attempts", "token", "values", "error"]);
@@ -37,6 +40,9 @@ function decode(call, value) {
   if (typeof value !== "string") return value;
   if (value === "@block") return (grant) => block(call, grant);
   if (value === "@callback") return (argument) => reply(call, "callback", argument);
+  if (value === "@future") return (grant) => ({ then: (...to) => block(call, grant).then(...to) });
+  if (value === "@generator") return () => (function* () {})();
+  if (value === "@thrower") return (message) => assert.fail(message);
   if (value.startsWith("@")) return objects.get(value);
   return value.startsWith("b:") ? Buffer.from(value.slice(2), "latin1") : value;
 }
@@ -44,7 +50,7 @@ function decode(call, value) {
 // The scenarios use Python's names and units.
 function translate([key, value]) {
   const name = key.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
-  if (["timeout", "sessionTtl", "wait"].includes(name)) return [`${name}Ms`, value * 1000];
+  if (TIMES.includes(name)) return [`${name}Ms`, value * 1000];
   if (name === "ca") return ["tls", { ca: readFileSync(value) }];
   return [name, name === "signal" ? value.signal : value];
 }
@@ -66,19 +72,21 @@ function onWarning(message) {
   process.stderr.write(`${new Date().toISOString()} ${message}\n`);
 }
 
+function iterator(watch) {
+  if (!iterators.has(watch)) iterators.set(watch, watch[Symbol.asyncIterator]());
+  return iterators.get(watch);
+}
+
 const verbs = {
   Client: (_, options) => new Client({ onWarning, ...options }),
   AbortController: () => new AbortController(),
   end: (grant, failure) => endings.get(grant)(failure),
   show: (value) => value,
+  next: async (watch) => (await iterator(watch).next()).value,
+  close: (value) => (Symbol.asyncIterator in value ? iterator(value).return() : value.close()),
 
   async lost(grant) {
     if (!grant.signal.aborted) await once(grant.signal, "abort");
-  },
-
-  async next(watch) {
-    if (!iterators.has(watch)) iterators.set(watch, watch[Symbol.asyncIterator]());
-    return (await iterators.get(watch).next()).value;
   },
 
   pause(grant) {
@@ -103,6 +111,8 @@ async function serve({ call, verb, ...request }) {
     reply(call, "error", error);
   }
 }
+
+process.on("warning", ({ name }) => assert.notEqual(name, "MaxListenersExceededWarning"));
 
 // Nothing calls process.exit, so a timer or socket that the library leaves behind fails the test.
 createInterface({ input: process.stdin }).on("line", (line) => serve(JSON.parse(line)));
