@@ -123,6 +123,7 @@ func (x *conn) undoIfUndelivered(err error) error {
 		return nil
 	}
 	if x.openedLease() {
+		x.Undo()
 		x.closeOwn()
 	} else {
 		x.Undelivered(x.granted)
