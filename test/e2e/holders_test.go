@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
 	"os"
 	"os/exec"
 	"slices"
@@ -22,17 +23,19 @@ import (
 // holderRow is a kind of client whose holders are processes.
 //
 // A holder finds its member and token in COORD_ENDPOINTS and COORD_TOKEN. It prints the lines
-// "begins SESSION", "told" and "stopped". SIGTERM cancels it, and SIGUSR1 ends its work. Its work
-// always fails, so that the successor gets the same run or item.
+// "begins", "told" and "stopped". SIGTERM cancels it, and SIGUSR1 ends its work. Its work always
+// fails, so that the successor gets the same run or item.
 type holderRow struct {
-	name    string
-	command func(grantKind) []string
-
-	own     map[string]func(*holderCell) // the columns that only the row can bring about
-	without map[string]string            // the columns that don't apply, with the reason
+	name  string
+	start func([]*holderCell) // sets their holders
 }
 
-var holderRows = []holderRow{commandRow}
+// holderTable has rows that share their clusters.
+type holderTable struct {
+	rows    []holderRow
+	own     map[string]holderFault // the columns that these rows bring about in their own way
+	without map[string]string      // the columns that don't apply, with the reason
+}
 
 // grantKind is something that can be held.
 type grantKind struct{ kind, name, dir string }
@@ -55,36 +58,36 @@ const (
 	holderWatch = 2 * holders.TTL
 )
 
-// TestHolders plays the rows of the table in package holders that need processes. Each column has
-// its own cluster, in which the holders of all kinds suffer the same fault.
+// TestHolders plays the row of the commands in the table of package holders. Each column has its
+// own cluster, in which the holders of all kinds suffer the same fault.
 func TestHolders(t *testing.T) {
 	if testenv.Sample() { // the whole table needs the machine for itself
 		t.Parallel()
 	}
 
-	for _, row := range holderRows {
-		t.Run(row.name, func(t *testing.T) {
-			// The columns mostly wait, so -parallel shouldn't limit them. Only their starts take turns.
-			var columns sync.WaitGroup
-			starting := make(chan struct{}, 8)
-			for _, ending := range holders.Endings {
-				columns.Go(func() {
-					t.Run(ending.Name, func(t *testing.T) { row.play(t, ending, starting) })
-				})
-			}
-			columns.Wait()
-		})
-	}
+	commandTable.play(t)
 }
 
-func (row holderRow) play(t *testing.T, ending holders.Ending, starting chan struct{}) {
-	fault := holderFaults[ending.Name]
-	if own := row.own[ending.Name]; own != nil {
-		fault = holderFault{strike: eachCell(own), stops: true}
+func (table holderTable) play(t *testing.T) {
+	// The columns mostly wait, so -parallel shouldn't limit them. Only their starts take turns.
+	var columns sync.WaitGroup
+	starting := make(chan struct{}, 8/len(table.rows))
+	for _, ending := range holders.Endings {
+		columns.Go(func() {
+			t.Run(ending.Name, func(t *testing.T) { table.playColumn(t, ending, starting) })
+		})
+	}
+	columns.Wait()
+}
+
+func (table holderTable) playColumn(t *testing.T, ending holders.Ending, starting chan struct{}) {
+	fault, own := table.own[ending.Name]
+	if !own {
+		fault = holderFaults[ending.Name]
 	}
 	switch {
-	case row.without[ending.Name] != "":
-		t.Skip(row.without[ending.Name])
+	case table.without[ending.Name] != "":
+		t.Skip(table.without[ending.Name])
 	case fault.strike == nil:
 		t.Fatal("the column has neither a case nor a reason why it doesn't apply")
 	case testenv.Sample() && ending.Name != "program is cancelled":
@@ -99,7 +102,7 @@ func (row holderRow) play(t *testing.T, ending holders.Ending, starting chan str
 	func() {
 		starting <- struct{}{}
 		defer func() { <-starting }()
-		col.begin(row, fault, kinds)
+		col.begin(table.rows, fault, kinds)
 	}()
 
 	watchEnd := time.Now().Add(holderWatch)
@@ -116,7 +119,7 @@ func (row holderRow) play(t *testing.T, ending holders.Ending, starting chan str
 	}
 }
 
-// holderColumn is a cluster with one cell for each kind of grant.
+// holderColumn is a cluster with one cell for each row and kind of grant.
 type holderColumn struct {
 	*cluster
 	cells []*holderCell
@@ -134,7 +137,7 @@ type holderColumn struct {
 }
 
 // begin returns when all holders work, and all successors wait.
-func (col *holderColumn) begin(row holderRow, fault holderFault, kinds []grantKind) {
+func (col *holderColumn) begin(rows []holderRow, fault holderFault, kinds []grantKind) {
 	// Slow ticks and one thread each save CPU time.
 	col.env = []string{
 		"COORD_TICK=100ms", "COORD_ELECTION_TIMEOUT=1s", "GOMAXPROCS=1",
@@ -154,21 +157,34 @@ func (col *holderColumn) begin(row holderRow, fault holderFault, kinds []grantKi
 	col.app = col.desk.admin(col.t, "accounts", "add", "app")
 	col.desk.admin(col.t, "rules", "set", "/", "ops=admin")
 	permitHolders(col)
+
+	for _, row := range rows {
+		for _, kind := range kinds {
+			col.addCell(row.name, kind)
+		}
+	}
 	if fault.prepare != nil {
 		fault.prepare(col)
 	}
-	col.desk.admin(col.t, "queues", "push", itemGrant.name, "work")
+	pushItems(col)
 
-	for _, kind := range kinds {
-		cell := col.addCell(kind)
-		cell.holder = cell.spawn(col.link.addr, col.app, row.command(kind)...)
+	for i, row := range rows {
+		row.start(col.cells[i*len(kinds):][:len(kinds)])
 	}
 	for _, cell := range col.cells {
 		select {
-		case cell.session = <-cell.begun:
+		case <-cell.begun:
 			cell.startSuccessor()
 		case <-time.After(slowest):
-			col.t.Fatalf("the holder of the %s hasn't begun:\n%s", cell.kind, &cell.log)
+			col.t.Fatalf("the holder of the %s hasn't begun:\n%s", cell, &cell.log)
+		}
+	}
+}
+
+func pushItems(col *holderColumn) {
+	for _, cell := range col.cells {
+		if cell.kind == itemGrant.kind {
+			col.operate("POST", "/v1/queues/"+cell.name+"/items", "work")
 		}
 	}
 }
@@ -192,28 +208,30 @@ func (col *holderColumn) awaitCells(end time.Time, reached func(holders.Cell) bo
 // true order, however late the test reads them.
 type holderCell struct {
 	grantKind
-	col     *holderColumn
-	holder  *os.Process
-	session string // of the holder
+	row    string
+	col    *holderColumn
+	holder *os.Process
 
 	pipe  *os.File
-	begun chan string
+	begun chan struct{}
 	times atomic.Pointer[holders.Cell]
 	log   liveLog
 }
 
-func (col *holderColumn) addCell(kind grantKind) *holderCell {
+func (cell *holderCell) String() string { return cell.kind + " of " + cell.row }
+
+func (col *holderColumn) addCell(row string, kind grantKind) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		col.t.Fatal(err)
 	}
 	col.t.Cleanup(func() { w.Close() })
 
-	cell := &holderCell{grantKind: kind, col: col, pipe: w, begun: make(chan string, 1)}
+	kind.name += "-" + row
+	cell := &holderCell{grantKind: kind, row: row, col: col, pipe: w, begun: make(chan struct{}, 1)}
 	cell.times.Store(new(holders.Cell))
 	col.cells = append(col.cells, cell)
 	go cell.record(r)
-	return cell
 }
 
 func (cell *holderCell) record(pipe *os.File) {
@@ -223,9 +241,9 @@ func (cell *holderCell) record(pipe *os.File) {
 		now, times := time.Now(), *cell.times.Load()
 		fmt.Fprintln(&cell.log, now.Format(time.StampMilli), lines.Text())
 
-		switch event, session, _ := strings.Cut(lines.Text(), " "); event {
+		switch lines.Text() {
 		case "begins":
-			cell.begun <- session
+			cell.begun <- struct{}{}
 		case "told":
 			times.Told = now
 		case "stopped":
@@ -237,11 +255,15 @@ func (cell *holderCell) record(pipe *os.File) {
 	}
 }
 
-func (cell *holderCell) spawn(addr, token string, args ...string) *os.Process {
-	t := cell.col.t
-	cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
+func (cell *holderCell) command(addr, token string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(cell.col.t.Context(), args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), "COORD_ENDPOINTS=http://"+addr, "COORD_TOKEN="+token, "COORD_TIMEOUT="+slowest.String())
 	cmd.Stdout, cmd.Stderr = cell.pipe, &cell.log
+	return cmd
+}
+
+func (col *holderColumn) spawn(cmd *exec.Cmd) *os.Process {
+	t := col.t
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -253,19 +275,28 @@ func (cell *holderCell) spawn(addr, token string, args ...string) *os.Process {
 // startSuccessor is the same for all rows. The successor's session outlasts every fault.
 func (cell *holderCell) startSuccessor() {
 	col := cell.col
-	if cell.grantKind == runGrant {
+	if cell.kind == runGrant.kind {
 		go cell.pollRun(col.t.Context())
 		return
 	}
 
-	name := "next-" + cell.kind
-	cell.spawn(col.desk.http, col.ops, cell.commandLine(name, "--ttl", "2m", "--", "echo", "successor")...)
+	name := cell.successorName()
+	line := cell.commandLine(name, "--ttl", "2m", "--", "echo", "successor")
+	col.spawn(cell.command(col.desk.http, col.ops, line...))
 	pollUntil(col.t, name, func() bool {
-		if cell.grantKind == termGrant { // a transfer needs the candidate
-			return strings.Contains(col.desk.admin(col.t, "elections", "show", cell.name), name)
+		if cell.kind == termGrant.kind { // a transfer needs the candidate
+			return strings.Contains(cell.show(), name)
 		}
 		return strings.Contains(col.operate("GET", "/v1/sessions", ""), name)
 	})
+}
+
+func (cell *holderCell) successorName() string { return "next-" + cell.kind + "-" + cell.row }
+
+// show returns the state of the recipe, in which the holder comes first.
+func (cell *holderCell) show() string {
+	routes := map[string]string{"lock": "locks/%s", "term": "elections/%s", "run": "once/%s", "item": "queues/%s/items"}
+	return cell.col.operate("GET", "/v1/"+fmt.Sprintf(routes[cell.kind], url.PathEscape(cell.name)), "")
 }
 
 // pollRun is the successor of a run. coord once doesn't wait, and costs too much to start it
@@ -293,10 +324,10 @@ func (cell *holderCell) judge(ending holders.Ending, mustStop bool) {
 	t, c := cell.col.t, *cell.times.Load()
 	switch err := ending.Judge(c, holderSlack); {
 	case err != nil:
-		t.Errorf("%s: %v\n%s", cell.kind, err, &cell.log)
+		t.Errorf("%s: %v\n%s", cell, err, &cell.log)
 	case mustStop && c.Told.IsZero():
-		t.Errorf("%s: the holder wasn't told to stop within %v\n%s", cell.kind, holderWatch, &cell.log)
+		t.Errorf("%s: the holder wasn't told to stop within %v\n%s", cell, holderWatch, &cell.log)
 	default:
-		t.Logf("%s: told %t, idle for %.1f s", cell.kind, !c.Told.IsZero(), c.Successor.Sub(c.Stopped).Seconds())
+		t.Logf("%s: told %t, idle for %.1f s", cell, !c.Told.IsZero(), c.Successor.Sub(c.Stopped).Seconds())
 	}
 }

@@ -11,20 +11,24 @@ import (
 	"github.com/coord-kv/coord/test/testenv"
 )
 
-// commandRow has the commands that run a program, with their default --ttl and --grace. A signal
+// commandTable has the commands that run a program, with their default --ttl and --grace. A signal
 // goes to the command. So if that is killed or paused, its supervisor must stop the program.
-var commandRow = holderRow{
-	name: "commands",
-	command: func(g grantKind) []string {
-		return g.commandLine("first", "--", "sh", "-c", slowToStop, binary)
-	},
-	own: map[string]func(*holderCell){
-		"program releases early": func(cell *holderCell) { cell.holder.Signal(syscall.SIGUSR2) },
+var commandTable = holderTable{
+	rows: []holderRow{{"commands", startCommandHolders}},
+	own: map[string]holderFault{
+		"program releases early": {strike: signalHolders(syscall.SIGUSR2), stops: true},
 	},
 	without: map[string]string{
 		"program shuts its client down": "the client belongs to the command, which a signal can only cancel or kill",
 		"proxy closes a hold":           "the commands don't use ?hold",
 	},
+}
+
+func startCommandHolders(cells []*holderCell) {
+	for _, cell := range cells {
+		col, line := cell.col, cell.commandLine("first", "--", "sh", "-c", slowToStop, binary)
+		cell.holder = col.spawn(cell.command(col.link.addr, col.app, line...))
+	}
 }
 
 // slowToStop is the program of a holder. SIGUSR2 makes it close its session, and work on.
@@ -33,18 +37,18 @@ var slowToStop = fmt.Sprintf(`
 	trap 'echo told; stop' TERM
 	trap stop USR1
 	trap '"$0" sessions close >&2' USR2
-	echo "begins $COORD_SESSION"
+	echo begins
 	while :; do sleep 5 & wait; done`, holders.StopTime.Seconds())
 
 // commandLine returns the command that holds a grant under this name.
 func (g grantKind) commandLine(holder string, more ...string) []string {
-	words := map[grantKind][]string{
-		lockGrant: {binary, "lock", g.name, "--owner", holder},
-		termGrant: {binary, "elect", g.name, "--candidate", holder},
-		runGrant:  {binary, "once", g.name, "--owner", holder, "--retry"},
-		itemGrant: {binary, "queues", "pop", g.name, "--consumer", holder},
+	words := map[string][]string{
+		"lock": {binary, "lock", g.name, "--owner", holder},
+		"term": {binary, "elect", g.name, "--candidate", holder},
+		"run":  {binary, "once", g.name, "--owner", holder, "--retry"},
+		"item": {binary, "queues", "pop", g.name, "--consumer", holder},
 	}
-	return slices.Concat(words[g], more)
+	return slices.Concat(words[g.kind], more)
 }
 
 // TestHoldersWithOptions has the ways to end a grant that only the commands have.

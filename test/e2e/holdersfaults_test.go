@@ -138,22 +138,27 @@ func forbidHolders(col *holderColumn) {
 }
 
 func transferTerm(col *holderColumn) {
-	col.desk.admin(col.t, "elections", "transfer", termGrant.name, "--to", "next-term")
+	for _, cell := range col.cells {
+		col.desk.admin(col.t, "elections", "transfer", cell.name, "--to", cell.successorName())
+	}
 }
 
 // savePast gives each recipe an earlier holder, and keeps what an operator needs to go back.
 func savePast(col *holderColumn) {
 	col.operate("PUT", "/v1/nodes/shop", "")
 	col.operate("PUT", "/v1/nodes/shop/setting", "old")
-	col.desk.admin(col.t, "queues", "push", itemGrant.name, "earlier work")
-	for _, g := range []grantKind{lockGrant, termGrant, runGrant, itemGrant} {
+	pushItems(col)
+	for _, g := range col.cells {
 		// The holder itself exports, so the file has the recipe's nodes as they are during a grant.
 		file := filepath.Join(col.t.TempDir(), "export.yaml")
 		col.desk.admin(col.t, g.commandLine("earlier", "--", binary, "export", g.dir, file)[1:]...)
 		col.exports = append(col.exports, subtreeFile{g.dir, file})
+		if g.kind == runGrant.kind {
+			col.operate("DELETE", "/v1/nodes/once/"+g.name+"/period", "")
+		}
 	}
 
-	_, header := col.desk.must(col.t, "DELETE", "/v1/nodes/once/"+runGrant.name+"/period", "", bearer(col.ops))
+	_, header := col.desk.must(col.t, "GET", "/v1/nodes/shop", "", bearer(col.ops))
 	col.pastZxid = header.Get("Coord-Zxid")
 }
 
@@ -187,14 +192,26 @@ func (col *holderColumn) withoutForce(args ...string) {
 	}
 }
 
+var sessionField = regexp.MustCompile(`"session":"(.+?)"`)
+
+// session returns the session of the holder.
+func (cell *holderCell) session() string {
+	text := cell.show()
+	match := sessionField.FindStringSubmatch(text)
+	if match == nil {
+		cell.col.t.Fatalf("the %s is %s, want a holder", cell, text)
+	}
+	return match[1]
+}
+
 // breakGrant deletes the holder's node, which all ways to break a grant come down to.
 func breakGrant(cell *holderCell) {
 	var session struct{ Nodes []string }
-	text := cell.col.operate("GET", "/v1/sessions/"+cell.session, "")
+	text := cell.col.operate("GET", "/v1/sessions/"+cell.session(), "")
 	if json.Unmarshal([]byte(text), &session) != nil || len(session.Nodes) != 1 {
-		cell.col.t.Fatalf("the session of the %s is %s, want one node", cell.kind, text)
+		cell.col.t.Fatalf("the session of the %s is %s, want one node", cell, text)
 	}
 	cell.col.operate("DELETE", "/v1/nodes"+session.Nodes[0], "")
 }
 
-func killSession(cell *holderCell) { cell.col.operate("DELETE", "/v1/sessions/"+cell.session, "") }
+func killSession(cell *holderCell) { cell.col.operate("DELETE", "/v1/sessions/"+cell.session(), "") }
