@@ -17,7 +17,7 @@ import (
 
 const (
 	librariesID    = "libraries"
-	libraryColumns = "Python,Node.js"
+	libraryColumns = "Python,asyncio,Node.js"
 	libraryWriters = 8
 	libraryWorkers = 10
 )
@@ -30,17 +30,21 @@ type libraryRun struct {
 	leader   *httpClient
 }
 
-// libraries measures the libraries for Python and Node.js.
-func (b *bench) libraries() (err error) {
+// libraries has the measurements of the libraries that take minutes.
+func (b *bench) libraries() error {
+	return b.eachLibrary(func(r libraryRun) error { return errors.Join(r.steadyWrites(), r.idleWrites()) })
+}
+
+func (b *bench) eachLibrary(measure func(libraryRun) error) (err error) {
 	for _, l := range languages {
-		if failed := b.library(l); failed != nil {
+		if failed := b.library(l, measure); failed != nil {
 			err = errors.Join(err, fmt.Errorf("the library for %s: %w", l.name, failed))
 		}
 	}
 	return err
 }
 
-func (b *bench) library(l language) error {
+func (b *bench) library(l language, measure func(libraryRun) error) error {
 	s, err := b.start("coord", 3)
 	if err != nil {
 		return err
@@ -49,7 +53,7 @@ func (b *bench) library(l language) error {
 
 	r := libraryRun{b, l, s, s.service().httpClient(0)}
 	defer r.leader.close()
-	return errors.Join(r.steadyWrites(), r.idleWrites(), r.handovers())
+	return measure(r)
 }
 
 func (r libraryRun) add(what, unit string, value float64) {
@@ -258,7 +262,7 @@ func (r *report) writeLibraries(out io.Writer) {
 
 	var from origins
 	for _, x := range r.rows {
-		if x.part != librariesID {
+		if x.part != librariesID && x.part != libraryRatesID {
 			continue
 		}
 		cells := []string{x.what + from.mark(x), x.unit}

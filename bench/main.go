@@ -33,6 +33,7 @@ const (
 type bench struct {
 	systems, only, profiles string
 	binaries                map[string]string // by system
+	oldClients              string
 	took                    time.Duration
 	roundTrip, syncDelay    time.Duration
 	repeats, runs           int
@@ -76,6 +77,7 @@ var experiments = []struct {
 	{applicationID, (*bench).application},
 	{stormID, (*bench).storm},
 	{librariesID, (*bench).libraries},
+	{libraryRatesID, (*bench).libraryRates},
 	{neighboursID, (*bench).neighbours},
 }
 
@@ -86,6 +88,7 @@ func main() {
 	}
 	flag.StringVar(&b.systems, "systems", "", "which systems, of "+knownSystems+" (default: all but the last two)")
 	flag.StringVar(&b.only, "only", "", "what to measure: parts of names (read; $ is the end), with commas between them (default: all but "+hugeID+" and "+journalID+")")
+	flag.StringVar(&b.oldClients, "old-clients", "", "`directory` clients of another checkout, for comparing the "+libraryRatesID+" (default: none)")
 	port := flag.Bool("port", false, "measure only the rows of coord's ZooKeeper port, beside ZooKeeper")
 	list := flag.Bool("list", false, "list the measurements")
 	flag.DurationVar(&b.took, "time", 600*time.Millisecond, "duration of each window")

@@ -118,13 +118,14 @@ func TestMediansOfRuns(t *testing.T) {
 func TestLibrariesHaveTheirOwnTable(t *testing.T) {
 	r := report{machine: "A", part: librariesID}
 	r.add("idle writes", "writes", "Python", 0)
+	r.add("idle writes", "writes", "asyncio", 1)
 	r.add("idle writes", "writes", "Node.js", 2)
 	root := newRoot(t)
 	if err := r.publish(root); err != nil {
 		t.Fatal(err)
 	}
 
-	page := contains(t, root, "bench/README.md", "| Python | Node.js |", "| idle writes | writes | 0 | 2 |")
+	page := contains(t, root, "bench/README.md", "| Python | asyncio | Node.js |", "| idle writes | writes | 0 | 1 | 2 |")
 	if n := strings.Count(string(page), "idle writes"); n != 1 {
 		t.Errorf("the row is in %d tables, want 1:\n%s", n, page)
 	}

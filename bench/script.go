@@ -2,8 +2,10 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"slices"
@@ -13,21 +15,33 @@ import (
 )
 
 // language says how to run the load of one library.
-type language struct{ name, interpreter, file string }
+type language struct {
+	name, interpreter, file string
+	library                 string // a pattern for its source, below clients
+	clients                 string // the directory of all libraries; "" for that of this checkout
+}
 
 var languages = []language{
-	{"Python", "python3", "testdata/library.py"},
-	{"Node.js", "node", "testdata/library.mjs"},
+	{name: "Python", interpreter: "python3", file: "testdata/library.py", library: "python/coordkv"},
+	{name: "asyncio", interpreter: "python3", file: "testdata/library_aio.py", library: "python/coordkv/aio*"},
+	{name: "Node.js", interpreter: "node", file: "testdata/library.mjs", library: "node/src"},
+}
+
+// in returns the language with the libraries of another checkout, if they include this one.
+func (l language) in(clients string) (_ language, ok bool) {
+	l.clients = clients
+	found, err := fs.Glob(os.DirFS(clients), l.library)
+	return l, err == nil && len(found) > 0
 }
 
 // script is a process of such a load. It ends when its input is closed.
 type script struct {
 	cmd *exec.Cmd
-	in  io.Closer
+	in  io.WriteCloser
 	out *bufio.Reader
 }
 
-// start runs the load with the library of this checkout. The leader is its first endpoint.
+// start runs the load. The leader is its first endpoint.
 func (l language) start(s *server, mode string, count int) (*script, error) {
 	endpoints := "http://" + s.service().addr
 	for _, m := range s.members {
@@ -36,9 +50,10 @@ func (l language) start(s *server, mode string, count int) (*script, error) {
 		}
 	}
 
+	clients := cmp.Or(l.clients, "../clients")
 	cmd := exec.Command(l.interpreter, l.file, mode, strconv.Itoa(count))
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "COORD_") })
-	cmd.Env = append(cmd.Env, "COORD_ENDPOINTS="+endpoints, "PYTHONPATH=../clients/python")
+	cmd.Env = append(cmd.Env, "COORD_ENDPOINTS="+endpoints, "CLIENTS="+clients, "PYTHONPATH="+clients+"/python")
 	cmd.Stderr = os.Stderr
 
 	in, err := cmd.StdinPipe()
