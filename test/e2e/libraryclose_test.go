@@ -103,11 +103,9 @@ func libraryDrain(s *stage) {
 	// Nothing new begins.
 	closing := c.begin("close")
 	interrupted.do("lost")
-	idle.next().expect("result")
 	interrupted.do("end")
-	hasty.next().expect("result")
 	s.awaitList("/v1/services"+s.dir, "instances", 0)
-	c.do("work", s.name, aBlock, draining)
+	late := c.begin("work", s.name, aBlock, draining)
 	c.try("register", s.name, anInstance).fails("closed")
 
 	// All that a job may need goes on.
@@ -119,11 +117,19 @@ func libraryDrain(s *stage) {
 	grant.do("end")
 	locking.next().expect("result")
 
+	// A block around a worker would count as finished if that returned before the block's signal.
+	workers := []*driverCall{patient, hasty, idle, late}
+	for _, worker := range workers {
+		worker.pending()
+	}
+
 	// The term ends after the job.
 	term.do("check")
 	finished.do("check")
 	finished.do("end")
-	patient.next().expect("result")
+	for _, worker := range workers {
+		worker.next().expect("result")
+	}
 	term.do("lost")
 	watch.do("next").is(nil)
 	closing.pending()

@@ -1160,8 +1160,8 @@ async function runOnce(holder, job) {
     if (!held) return false;
     const outcome = await holder.run(held, () => job(held.grant));
     const failed = "error" in outcome;
-    let target = held.response.release;
-    if (failed) target = url(target.replace("/end?", "/fail?"), { status: summary(outcome.error) });
+    const { release } = held.response;
+    const target = failed ? url(release.replace("/end?", "/fail?"), { status: summary(outcome.error) }) : url(release, { status: "ok" });
     holder.deadline();
     try {
       await holder.report({ method: "POST", target }, () => held.valid);
@@ -1693,6 +1693,10 @@ var Client = class {
     const holder = new Holder(this.#transport, `queue ${queue}`, request, options);
     this.#addIntake(holder);
     await holder.serve(work(holder, job)).catch(ignoring("closed"));
+    if (!this.#closing) return;
+    const rest = new Scope(this.#transport.root, options.signal);
+    if (!rest.cancelled) await new Promise((resolve2) => rest.onCancel.add(() => resolve2(null)));
+    await rest.close();
   }
   /** @param {Holder} holder */
   #addIntake(holder) {

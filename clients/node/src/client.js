@@ -4,6 +4,7 @@ import { fences } from "./grant.js";
 import { Holder } from "./holder.js";
 import { PROCESS_NAME } from "./lease.js";
 import { elect, hold, keepRegistered, runOnce, work } from "./recipes.js";
+import { Scope } from "./scope.js";
 import { Settings } from "./settings.js";
 import { Transport } from "./transport.js";
 import { Turns } from "./turns.js";
@@ -227,6 +228,12 @@ export class Client {
     const holder = new Holder(this.#transport, `queue ${queue}`, request, options);
     this.#addIntake(holder);
     await holder.serve(work(holder, job)).catch(ignoring("closed"));
+
+    // During a drain, a block around this call isn't signalled yet, and would count as finished.
+    if (!this.#closing) return;
+    const rest = new Scope(this.#transport.root, options.signal);
+    if (!rest.cancelled) await new Promise((resolve) => rest.onCancel.add(() => resolve(null)));
+    await rest.close();
   }
 
   /** @param {Holder} holder */

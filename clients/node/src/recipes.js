@@ -73,8 +73,10 @@ export async function runOnce(holder, job) {
     const outcome = await holder.run(held, () => job(held.grant));
     const failed = "error" in outcome;
 
-    let target = held.response.release;
-    if (failed) target = url(target.replace("/end?", "/fail?"), { status: summary(outcome.error) });
+    const { release } = held.response;
+    const target = failed
+      ? url(release.replace("/end?", "/fail?"), { status: summary(outcome.error) })
+      : url(release, { status: "ok" });
     holder.deadline();
     try {
       await holder.report({ method: "POST", target }, () => held.valid);

@@ -147,6 +147,9 @@ class GrantLease(Lease):
 
             for claim in self._call(Request("GET", self.path), end).get("nodes", []):
                 node = self._call(Request("GET", f"/v1/nodes{escape_path(claim)}"), end)
+                if node["stat"].get("ephemeral_owner") != self.headers["coord-session"]:
+                    continue  # the member has returned the item, and another worker has it
+
                 queue, _, item = escape_path(claim).rpartition("/claims/")
                 target = url(f"/v1{queue}/items/{item}/release", token=node["stat"]["mzxid"])
                 self.parting = Request("POST", target)

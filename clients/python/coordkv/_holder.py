@@ -42,7 +42,7 @@ class Holder(Scope, Generic[H]):
         drain: float | None = None,
     ) -> None:
         self.transport, self.what = transport, what
-        self.drain = drain
+        self.parent, self.drain = parent, drain
         self._kind, self._request = kind, request
         self._earlier: list[GrantLease] = []  # the last few that may still be open
         super().__init__(parent)
@@ -135,6 +135,7 @@ class Holder(Scope, Generic[H]):
         lease.leave()
 
         backoff, failures = Backoff(self, self.what), 0
+        in_doubt = False
         while True:
             try:
                 self.transport.send(lease, request, PATIENCE + min(failures, 8))
@@ -142,7 +143,7 @@ class Holder(Scope, Generic[H]):
             except CoordError as error:
                 if lease.cancelled.is_set():
                     return
-                if failures and error.code == "not_holder":
+                if in_doubt and error.code == "not_holder":
                     break  # the response to an attempt was lost
 
                 # A worker has nothing else to do in an outage, but the caller of `once` has.
@@ -150,6 +151,7 @@ class Holder(Scope, Generic[H]):
                     lease.parting = request if error._temporary else None
                     raise
                 failures += 1
+                in_doubt = in_doubt or error._outcome == "unknown"
                 backoff.wait(error)
 
         lease.parting = lease.held = None

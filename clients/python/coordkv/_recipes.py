@@ -142,9 +142,10 @@ def _record(holder: Holder[Run], run: Run) -> None:
         if error.code in ENDED:
             run._loss.happen(error.code, error.args[1])
             run.check()
+        if not error._temporary:
+            raise
         log.warning("coord: %s may run again in this period: %s", holder.what, error._summary)
-        if error._temporary:
-            holder.release(time.monotonic())
+        holder.release(time.monotonic())
 
 
 def work(holder: Holder[Item], job: Callable[[Item], None]) -> None:
@@ -164,6 +165,10 @@ def work(holder: Holder[Item], job: Callable[[Item], None]) -> None:
             raise
     finally:
         holder.release()
+
+    # While other jobs drain, a block around this call isn't signalled, and would count as finished.
+    if holder.transport.closing_since is not None:
+        holder.parent.cancelled.wait()
 
 
 def _run(holder: Holder[Item], job: Callable[[Item], None], item: Item) -> Request:

@@ -16,6 +16,7 @@ class FakeCluster(unittest.TestCase):
         self.sent = []  # pairs of member and request
         self.leases = set()
         self.failures = {}  # for each beginning of a target, an iterator of errors
+        self.claim_owner = None
         self._numbers = itertools.count(1)
 
         self.patch(mock.patch.dict(os.environ, clear=True))
@@ -42,11 +43,14 @@ class FakeCluster(unittest.TestCase):
             return {"id": number, "secret": "s", "ttl": "1h"}
         if target.startswith("/v1/leases/") and request.method == "DELETE":
             self.leases.discard(lease)
+        if target.startswith("/v1/leases/"):
+            return {"nodes": ["/queues/q/claims/1"]}
         if "since=" in target:
             scope.cancelled.wait()
             scope.check()
 
         grant = {"token": lease, "renew": "/renew", "release": "/item/release"}
         item = {"id": "1", "attempts": 1, "ack": "/item/ack?token=1"}
+        stat = {"etag": "1.0", "mzxid": "7", "ephemeral_owner": self.claim_owner}
         config = {"values": {"a": "1"}, "version": 1, "next": "1"}
-        return {"state_level": 9, "data": "", "stat": {"etag": "1.0"}, **grant, **item, **config}
+        return {"state_level": 9, "data": "", "stat": stat, **grant, **item, **config}

@@ -5,6 +5,7 @@ from contextlib import ExitStack
 from unittest import mock
 
 import coordkv
+from coordkv._errors import unreachable
 from coordkv._grantlease import GrantLease
 
 from .fake import FakeCluster
@@ -73,6 +74,14 @@ class BlocksTest(FakeCluster):
         self.failures["/item/ack"] = iter([SystemExit(0)])
         self.assertRaises(SystemExit, self.client.work, "q", lambda item: None)
         self.assertEqual([r.target for r in self.requests("/item")], 2 * ["/item/ack?token=1"])
+
+    def test_unseen_item_is_released_unless_another_worker_has_it(self):
+        for owner, releases in [(1, 1), ("another", 0)]:
+            self.claim_owner = owner
+            self.sent.clear()
+            self.failures["/v1/queues/q/receive"] = iter([unreachable("reset", sent=True)])
+            self.assertRaises(coordkv.CoordError, self.client.work, "q", print)
+            self.assertEqual(len(self.requests("/v1/queues/q/items/1/release?token=7")), releases)
 
     def test_lock_in_an_event_loop_warns_once(self):
         async def main():
