@@ -20,6 +20,9 @@
 //	```go                      if it begins with "package main", as a program in the module that the page has created; the tests
 //	                           of package coord check other blocks
 //
+// If a paragraph ends with a link to a file in docs/examples and a colon, the next block is a copy
+// of that file. tools/generate writes it, and test/e2e runs the file.
+//
 // A link to operations.md#a-cluster-to-practise-on starts the members of that section.
 //
 // A module that replaces coord with ../coord finds this checkout there.

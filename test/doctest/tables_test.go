@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the table of metrics in docs/metrics.md again")
+var update = flag.Bool("update", false, "write the table of metrics and the guides' programs again")
 
 const (
 	operations = root + "/docs/operations.md"

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"regexp"
+	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -29,7 +29,7 @@ func libraryGuideService(s *stage) {
 		}
 		return true
 	})
-	service := s.runGuide(1, "sending hello", "COORD_ENDPOINTS="+relay.url)
+	service := s.runGuide("service", "sending hello", "COORD_ENDPOINTS="+relay.url)
 	s.awaitList("/v1/services/mailer", "instances", 1)
 
 	service.Process.Signal(syscall.SIGTERM)
@@ -45,13 +45,13 @@ func libraryGuideNodes(s *stage) {
 	s.allow("/counters/visits")
 	s.settle()
 
-	s.awaitSuccess(s.runGuide(2, "changed /shop/pool"))
+	s.awaitSuccess(s.runGuide("nodes", "changed /shop/pool"))
 }
 
-// runGuide starts the program with this index in the language's guide, and waits for its output.
-func (s *stage) runGuide(index int, want string, env ...string) *exec.Cmd {
-	guide := string(orPanic(os.ReadFile("../../docs/" + s.language.name + ".md")))
-	code := regexp.MustCompile("(?s)```(?:python|js)\n(.*?)```").FindAllStringSubmatch(guide, -1)[index][1]
+// runGuide starts a program of the language's guide, and waits for its output.
+func (s *stage) runGuide(name, want string, env ...string) *exec.Cmd {
+	name += filepath.Ext(s.language.example)
+	code := string(orPanic(os.ReadFile(filepath.Join("../../docs/examples", s.language.name, name))))
 	args := map[string][]string{"python": {"-c", code}, "node": {"--input-type=module", "-e", code}}
 
 	output := new(liveLog)

@@ -1,0 +1,17 @@
+import { Client } from "coordkv";
+
+/** @param {import("coordkv").Run} run */
+async function backUp(run) {
+  for (const table of ["orders", "customers"]) {
+    run.check();
+    console.log("backing up", table);
+  }
+}
+
+const client = new Client();
+try {
+  const ran = await client.once("backup", backUp, { everyMs: 23 * 3600_000 });
+  if (!ran) console.log("nothing to do");
+} finally {
+  await client.close();
+}
