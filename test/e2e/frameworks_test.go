@@ -1,0 +1,179 @@
+package e2e
+
+import (
+	"flag"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
+)
+
+var frameworks = flag.String("frameworks", "", "directory with the guides' programs and the libraries")
+
+// TestFrameworks runs the programs in docs/examples/python and docs/examples/node.
+func TestFrameworks(t *testing.T) {
+	if *frameworks == "" {
+		t.Skip("run this test with .ci/frameworks/run")
+	}
+
+	// An idle connection would delay the end of gunicorn by its graceful timeout.
+	const gunicorn = "gunicorn flask_app:app --preload --workers 2 --threads 4 --keep-alive 0 --no-control-socket"
+	for _, each := range []struct {
+		name, command string
+		play          func(*frameworkRig, string)
+	}{
+		{"fastapi-blocking", "uvicorn fastapi_blocking:app --port $PORT", playBlockingFastAPI},
+		{"fastapi-async", "uvicorn fastapi_async:app --port $PORT", playServerWithWorkers},
+		{"gunicorn", gunicorn + " --bind 127.0.0.1:$PORT", playGunicorn},
+		{"fastify", "node fastify.mjs", playServerWithWorkers},
+		{"celery", "celery -A celery_tasks worker --concurrency 3 --without-mingle -l info", playCelery},
+		{"fastapi-failed-worker", "uvicorn fastapi_async:app --port $PORT", playFailedWorker},
+		{"python-follow", "python3 follow.py", playFollower},
+		{"node-follow", "node follow.mjs", playFollower},
+		{"fastify-failed-worker", "node fastify.mjs", playFailedWorker},
+		{"pytest", "pytest", playToEnd},
+		{"jest", "jest --cacheDirectory .jest", playToEnd},
+		{"python-once", "python3 once.py", playOnce},
+		{"node-once", "node once.mjs", playOnce},
+		{"asyncio-first", "python3 async_first.py", playToEnd},
+		{"asyncio-service", "python3 async_service.py", playMailer},
+	} {
+		t.Run(each.name, func(t *testing.T) {
+			t.Parallel()
+			r := newFrameworkRig(t)
+			each.play(r, each.command)
+			r.expectReleased()
+		})
+	}
+}
+
+func playToEnd(r *frameworkRig, command string) { r.start(command).awaitSuccess() }
+
+func playOnce(r *frameworkRig, command string) {
+	r.start(command).awaitSuccess().awaitOutput("backing up customers")
+	r.start(command).awaitSuccess().awaitOutput("nothing to do")
+}
+
+func playMailer(r *frameworkRig, command string) {
+	service := r.start(command).awaitOutput("sending hello")
+	service.terminate()
+	service.awaitSuccess()
+}
+
+// playFollower replaces the cluster by an empty one, which refuses the follower's position.
+func playFollower(r *frameworkRig, command string) {
+	follower := r.start(command).awaitOutput("[]")
+	for id := range 5 {
+		path := fmt.Sprintf("/v1/services/mailer/instances/%d", id)
+		r.call("PUT", path, fmt.Sprintf(`{"address":"old%d","port":80,"ttl":"1h"}`, id))
+	}
+	follower.awaitOutput("old4:80")
+
+	r.member.kill()
+	r.member.useEmptyDir()
+	r.cluster.start(r.member)
+	r.call("PUT", "/v1/services/mailer/instances/new", `{"address":"new","port":80,"ttl":"1h"}`)
+	follower.awaitOutput("new:80")
+	r.call("DELETE", "/v1/services/mailer/instances/new", "")
+}
+
+func playCelery(r *frameworkRig, command string) {
+	socket := testenv.SocketDir(r.t) + "/redis"
+	r.start("redis-server --port 0 --save '' --unixsocket " + socket).awaitOutput("eady to accept")
+	r.env = append(r.env, "CELERY_BROKER_URL=redis+socket://"+socket)
+	r.start(`python3 -c 'from celery_tasks import add; [add.delay(7) for _ in range(20)]'`).awaitSuccess()
+
+	var first *guideProgram
+	resume := r.stall("GET /v1/nodes/points/7", func() { first = r.start(command) })
+	first.terminate()
+	first.awaitOutput("Warm shutdown")
+	resume()
+	first.awaitSuccess().awaitOutput("succeeded")
+	r.expectReleased()
+
+	second := r.start(command)
+	r.await("all tasks have succeeded", func() bool {
+		return strings.Count(first.output.String()+second.output.String(), "succeeded") >= 20
+	})
+	second.terminate()
+	second.awaitSuccess()
+	if total := r.call("GET", "/v1/nodes/points/7", "")["data"]; total != "20" {
+		r.t.Errorf("20 tasks have added %v points", total)
+	}
+}
+
+func playBlockingFastAPI(r *frameworkRig, command string) {
+	s := startPointsServer(r, command)
+	s.checkExclusion()
+	s.checkErrors()
+
+	// More requests arrive than FastAPI has threads.
+	finish := s.beginRequest("8")
+	statuses := make(chan int, 45)
+	for range cap(statuses) {
+		go func() {
+			status, _ := s.add("8")
+			statuses <- status
+		}()
+	}
+	if status := <-statuses; status != http.StatusTooManyRequests {
+		r.t.Errorf("the first response to a crowd has the status %d; want 429", status)
+	}
+	finish()
+	for range cap(statuses) - 1 {
+		<-statuses
+	}
+
+	s.stopDuringRequest(s.refuses)
+	s.awaitSuccess()
+}
+
+func playGunicorn(r *frameworkRig, command string) {
+	s := startPointsServer(r, command)
+	s.checkExclusion()
+	s.checkErrors()
+
+	user := 100
+	for _, step := range []string{"5", "1"} {
+		r.call("PUT", "/v1/config/points", `{"values":{"step":"`+step+`"}}`)
+		r.await("a worker uses the step "+step, func() bool {
+			user++
+			_, total := s.add(fmt.Sprint(user))
+			return total == step
+		})
+	}
+
+	s.stopDuringRequest(func() bool { return strings.Contains(s.output.String(), "Handling signal: term") })
+	s.awaitSuccess()
+}
+
+func playServerWithWorkers(r *frameworkRig, command string) {
+	s := startPointsServer(r, command)
+	s.checkExclusion()
+	s.checkErrors()
+
+	resumeJob := r.stall("PUT /v1/nodes/last-mail", func() { r.call("POST", "/v1/queues/mail/items", "hello") })
+	s.stopDuringRequest(s.refuses)
+	r.await("the client begins to close", r.idleEnded.Load)
+	resumeJob()
+	s.awaitSuccess()
+
+	if queue := r.call("GET", "/v1/queues/mail", ""); queue["length"] != 0.0 || queue["received"] != 0.0 {
+		r.t.Errorf("after the stop, the queue is %v; want the item acknowledged", queue)
+	}
+	if stat := r.call("GET", "/v1/nodes/last-mail", "")["stat"].(map[string]any); stat["version"] != 0.0 {
+		r.t.Errorf("the job's node has the version %v; want 0, from a single run", stat["version"])
+	}
+}
+
+// playFailedWorker checks that a server doesn't go on without its workers.
+func playFailedWorker(r *frameworkRig, command string) {
+	r.env = append(r.env, fmt.Sprint("PORT=", testenv.FreePort(r.t)), "COORD_TOKEN=coord-"+strings.Repeat("A", 43))
+	server := r.start(command)
+	if server.awaitEnd() == nil {
+		r.t.Error("the server has ended with success; want a failure")
+	}
+	server.awaitOutput("CoordError")
+}
