@@ -86,6 +86,11 @@ function ignoring(...codes) {
   };
 }
 __name(ignoring, "ignoring");
+function hasOwnCause({ cause }) {
+  if (cause instanceof CoordError) return cause.code !== "closed";
+  return Boolean(cause) && !/abort|cancel/i.test(String(Object(cause).name));
+}
+__name(hasOwnCause, "hasOwnCause");
 
 // src/clock.js
 var import_node_perf_hooks = require("node:perf_hooks");
@@ -215,19 +220,112 @@ var import_node_util2 = require("node:util");
 // src/lease.js
 var import_node_os = require("node:os");
 
+// src/values.js
+var import_node_util = require("node:util");
+function demand(valid, rule, value) {
+  if (!valid) throw new TypeError(`${rule}, not ${(0, import_node_util.inspect)(value, { depth: 0 })}`);
+}
+__name(demand, "demand");
+function allow(options, ...names) {
+  const isObject = options && typeof options === "object" && !Array.isArray(options);
+  demand(isObject, `the options must be an object with ${names.join(", ")}`, options);
+  for (const name of Object.keys(options)) {
+    demand(names.includes(name), `the options are ${names.join(", ")}`, name);
+  }
+}
+__name(allow, "allow");
+function checkTime(name, value, least) {
+  const valid = typeof value === "number" && value >= least && value <= 1e9;
+  demand(valid, `${name} must be a number of milliseconds from ${least} to 1e9`, value);
+}
+__name(checkTime, "checkTime");
+function duration(name, ms = 0) {
+  demand(Number.isFinite(ms) && ms >= 0, `${name} must be 0 or more milliseconds`, ms);
+  return ms ? `${Math.ceil(ms)}ms` : null;
+}
+__name(duration, "duration");
+function checkFunction(call, block) {
+  const valid = typeof block === "function" && !import_node_util.types.isGeneratorFunction(block);
+  demand(valid, `${call} needs a plain or async function to run`, block);
+}
+__name(checkFunction, "checkFunction");
+function eager(call, job) {
+  checkFunction(call, job);
+  return async (grant) => {
+    const result = await job(grant);
+    const rule = `the function of ${call} must do its work or return a promise`;
+    demand(!import_node_util.types.isGeneratorObject(result), rule, result);
+  };
+}
+__name(eager, "eager");
+function toBuffer(data) {
+  if (typeof data === "string") return Buffer.from(data);
+  demand(ArrayBuffer.isView(data), "data must be a string or a Buffer", data);
+  return Buffer.from(new Uint8Array(data.buffer, data.byteOffset, data.byteLength));
+}
+__name(toBuffer, "toBuffer");
+var toJson = /* @__PURE__ */ __name((value) => Buffer.from(JSON.stringify(value, (_, v) => typeof v === "bigint" ? String(v) : v)), "toJson");
+function encodeData(operation) {
+  const { data, ...fields } = operation;
+  demand(!("if_match" in fields) || fields.if_match, "if_match must be an etag", fields.if_match);
+  for (const name of ["version", "absent"]) {
+    const missing = name in fields && [void 0, null, NaN].includes(fields[name]);
+    demand(!missing, `the condition ${name} must have a value`, fields[name]);
+  }
+  if ("data" in operation) fields.data_base64 = toBuffer(data).toString("base64");
+  return fields;
+}
+__name(encodeData, "encodeData");
+function decodeData(fields) {
+  if ("data_base64" in fields) fields.data = Buffer.from(fields.data_base64, "base64");
+  else if ("data" in fields) fields.data = Buffer.from(fields.data ?? "");
+  delete fields.data_base64;
+  for (const node2 of fields.children ?? fields.nodes ?? []) decodeData(node2);
+  return fields;
+}
+__name(decodeData, "decodeData");
+function escapePath(path) {
+  demand(typeof path === "string" && path[0] === "/", "a path must begin with a slash", path);
+  return path.split("/").map(encodeURIComponent).join("/");
+}
+__name(escapePath, "escapePath");
+function escapeName(name) {
+  demand(typeof name === "string" && name, "a name or id must be a non-empty string", name);
+  return encodeURIComponent(name);
+}
+__name(escapeName, "escapeName");
+function url(path, query) {
+  for (const [name, values] of Object.entries(query)) {
+    for (const value of [values ?? []].flat()) {
+      demand(typeof value !== "object", `${name} must be a string or a number`, value);
+      path += (path.includes("?") ? "&" : "?") + encodeURIComponent(name);
+      if (value !== true) path += `=${encodeURIComponent(value)}`;
+    }
+  }
+  return path;
+}
+__name(url, "url");
+function milliseconds(duration2) {
+  const units = { h: 36e5, m: 6e4, s: 1e3, ms: 1 };
+  const parts = [...duration2.matchAll(/([\d.]+)(ms|[hms])/g)];
+  return parts.reduce((sum, [, number, unit]) => sum + Number(number) * units[unit], 0);
+}
+__name(milliseconds, "milliseconds");
+
 // src/scope.js
 var listening = /* @__PURE__ */ new WeakMap();
-function abortScopes() {
-  for (const scope of listening.get(this) ?? []) scope.abort(this.reason);
-}
-__name(abortScopes, "abortScopes");
 function listen(signal, scope) {
-  const scopes = listening.get(signal) ?? /* @__PURE__ */ new Set();
-  if (!scopes.size) signal.addEventListener("abort", abortScopes);
-  listening.set(signal, scopes.add(scope));
+  demand(typeof signal.addEventListener === "function", "signal must be an AbortSignal", signal);
+  const shared = listening.get(signal) ?? {
+    scopes: /* @__PURE__ */ new Set(),
+    abort: /* @__PURE__ */ __name(() => shared.scopes.forEach((each) => each.abort(signal.reason)), "abort")
+  };
+  listening.set(signal, shared);
+  if (!shared.scopes.size) signal.addEventListener("abort", shared.abort);
+  shared.scopes.add(scope);
   return () => {
-    scopes.delete(scope);
-    if (!scopes.size) signal.removeEventListener("abort", abortScopes);
+    shared.scopes.delete(scope);
+    if (!shared.scopes.size) signal.removeEventListener("abort", shared.abort);
   };
 }
 __name(listen, "listen");
@@ -306,98 +404,6 @@ var Backoff = class {
     await this.scope.sleep(Math.min(pause, atMost));
   }
 };
-
-// src/values.js
-var import_node_util = require("node:util");
-function demand(valid, rule, value) {
-  if (!valid) throw new TypeError(`${rule}, not ${(0, import_node_util.inspect)(value, { depth: 0 })}`);
-}
-__name(demand, "demand");
-function allow(options, ...names) {
-  const isObject = options && typeof options === "object" && !Array.isArray(options);
-  demand(isObject, `the options must be an object with ${names.join(", ")}`, options);
-  for (const name of Object.keys(options)) {
-    demand(names.includes(name), `the options are ${names.join(", ")}`, name);
-  }
-}
-__name(allow, "allow");
-function checkTime(name, value, least) {
-  const valid = typeof value === "number" && value >= least && value <= 1e9;
-  demand(valid, `${name} must be ${least} to 1e9 milliseconds`, value);
-}
-__name(checkTime, "checkTime");
-function duration(name, ms = 0) {
-  demand(Number.isFinite(ms) && ms >= 0, `${name} must be 0 or more milliseconds`, ms);
-  return ms ? `${Math.ceil(ms)}ms` : null;
-}
-__name(duration, "duration");
-function checkFunction(call, block) {
-  const valid = typeof block === "function" && !import_node_util.types.isGeneratorFunction(block);
-  demand(valid, `${call} needs a plain or async function to run`, block);
-}
-__name(checkFunction, "checkFunction");
-function eager(call, job) {
-  checkFunction(call, job);
-  return async (grant) => {
-    const result = await job(grant);
-    const rule = `the function of ${call} must do its work or return a promise`;
-    demand(!import_node_util.types.isGeneratorObject(result), rule, result);
-  };
-}
-__name(eager, "eager");
-function toBuffer(data) {
-  if (typeof data === "string") return Buffer.from(data);
-  demand(ArrayBuffer.isView(data), "data must be a string or a Buffer", data);
-  return Buffer.from(new Uint8Array(data.buffer, data.byteOffset, data.byteLength));
-}
-__name(toBuffer, "toBuffer");
-var toJson = /* @__PURE__ */ __name((value) => Buffer.from(JSON.stringify(value, (_, v) => typeof v === "bigint" ? String(v) : v)), "toJson");
-function encodeData(operation) {
-  const { data, ...fields } = operation;
-  demand(!("if_match" in fields) || fields.if_match, "if_match must be an etag", fields.if_match);
-  for (const name of ["version", "absent"]) {
-    const missing = name in fields && [void 0, null, NaN].includes(fields[name]);
-    demand(!missing, `the condition ${name} must have a value`, fields[name]);
-  }
-  if ("data" in operation) fields.data_base64 = toBuffer(data).toString("base64");
-  return fields;
-}
-__name(encodeData, "encodeData");
-function decodeData(fields) {
-  if ("data_base64" in fields) fields.data = Buffer.from(fields.data_base64, "base64");
-  else if ("data" in fields) fields.data = Buffer.from(fields.data ?? "");
-  delete fields.data_base64;
-  for (const node2 of fields.children ?? fields.nodes ?? []) decodeData(node2);
-  return fields;
-}
-__name(decodeData, "decodeData");
-function escapePath(path) {
-  demand(typeof path === "string" && path[0] === "/", "a path must begin with a slash", path);
-  return path.split("/").map(encodeURIComponent).join("/");
-}
-__name(escapePath, "escapePath");
-function escapeName(name) {
-  demand(typeof name === "string" && name, "a name or id must be a non-empty string", name);
-  return encodeURIComponent(name);
-}
-__name(escapeName, "escapeName");
-function url(path, query) {
-  for (const [name, values] of Object.entries(query)) {
-    for (const value of [values ?? []].flat()) {
-      demand(typeof value !== "object", `${name} must be a string or a number`, value);
-      path += (path.includes("?") ? "&" : "?") + encodeURIComponent(name);
-      if (value !== true) path += `=${encodeURIComponent(value)}`;
-    }
-  }
-  return path;
-}
-__name(url, "url");
-function milliseconds(duration2) {
-  const units = { h: 36e5, m: 6e4, s: 1e3, ms: 1 };
-  const parts = [...duration2.matchAll(/([\d.]+)(ms|[hms])/g)];
-  return parts.reduce((sum, [, number, unit]) => sum + Number(number) * units[unit], 0);
-}
-__name(milliseconds, "milliseconds");
 
 // src/lease.js
 var ENDED = ["session_expired", "no_session", "not_holder"];
@@ -987,7 +993,7 @@ var Holder = class extends Scope {
       const exact = left < 1e4 ? `${left}ms` : null;
       request = { ...request, target: url(request.target, { wait: exact }), wait: left };
     }
-    patience = Math.min(patience, Math.max(limit - now() - (request.wait ?? 0), 1e3));
+    patience = Math.min(patience, Math.max(limit - now(), PATIENCE));
     const result = await lease.acquire(this.what, request, patience).catch((error) => {
       this.#inDoubt ||= lease.granted || problems.get(error)?.outcome === "unknown";
       throw error;
@@ -1034,11 +1040,10 @@ var Holder = class extends Scope {
       end();
     }
   }
-  /** Shows the cause of a loss that no caller gets, unless it only echoes the signal. */
-  warnOfCause({ cause }) {
-    const { name, code } = Object(cause);
-    const echo = name === "AbortError" || cause instanceof CoordError && code === "closed";
-    if (cause && !echo) this.warn(`${this.what}: error after the signal: ${(0, import_node_util2.inspect)(cause)}`);
+  /** Shows the cause of a loss that no caller gets. @param {Error} loss */
+  warnOfCause(loss) {
+    if (!hasOwnCause(loss)) return;
+    this.warn(`${this.what}: error after the signal: ${(0, import_node_util2.inspect)(loss.cause)}`);
   }
   /** Starts the one timeout that the last requests of a grant share, and returns its end. */
   deadline() {
@@ -1119,18 +1124,21 @@ async function hold(holder, check, use, wait = Infinity) {
   const { grant } = held;
   held.fence = `${check.op === "term" ? "term:" : ""}${escapeName(check.dir)}=${grant.token}`;
   fences.set(grant, held);
+  const { timeout } = holder.transport.settings;
+  let end = 0;
   try {
     const outcome = await holder.run(held, () => use(grant));
     if ("error" in outcome) throw outcome.error;
     const body = toJson({ checks: [{ ...check, token: grant.token }] });
     const request = { method: "POST", target: "/v1/txn", body };
-    await holder.transport.call(new Scope(), request, holder.deadline()).catch((error) => {
+    end = now() + timeout;
+    await holder.transport.call(new Scope(), request, end).catch((error) => {
       if (error.code === "stale_token") throw held.lose(error.code, error.message);
       holder.warn(`can't tell if ${held.what} was broken: ${error.message}`);
     });
     return outcome.value;
   } finally {
-    await holder.release();
+    await (end ? within(Math.max(end - now(), 0), holder.release()) : holder.release());
   }
 }
 __name(hold, "hold");
@@ -1148,6 +1156,8 @@ async function elect(holder, name, lead) {
       const ended = error instanceof GrantLostError || led && temporary.has(error);
       const stopped = holder.cancelled && !led;
       if (!ended && !stopped) throw error;
+      const failed = hasOwnCause(error) && !(error.cause instanceof CoordError);
+      if (failed && holder.cancelled) throw error.cause;
       holder.warnOfCause(error);
       await holder.backoff.wait(error);
     }
@@ -1167,8 +1177,9 @@ async function runOnce(holder, job) {
       await holder.report({ method: "POST", target }, () => held.valid);
     } catch (failure) {
       const error = ours(failure);
-      if (!failed && ENDED.includes(error.code)) throw held.lose(error.code, error.message);
-      if (!failed && !temporary.has(error)) throw error;
+      const expired = error.code !== "not_holder" && ENDED.includes(error.code);
+      if (!failed && error.code === "not_holder") throw held.lose(error.code, error.message);
+      if (!failed && !expired && !temporary.has(error)) throw error;
       holder.warn(`${held.what} may run again, because its end wasn't confirmed: ${error.message}`);
     }
     if (failed) throw outcome.error;
@@ -1651,7 +1662,10 @@ var Client = class {
     const failed = /* @__PURE__ */ __name(() => {
     }, "failed");
     void holder.serve(first.then((held) => keepRegistered(holder, held), failed));
-    await first;
+    await first.catch(async (error) => {
+      await this.#outlastDrain();
+      throw error;
+    });
     return { close: /* @__PURE__ */ __name(() => holder.close(), "close") };
   }
   /** @type {Api["instances"]} */
@@ -1693,8 +1707,16 @@ var Client = class {
     const holder = new Holder(this.#transport, `queue ${queue}`, request, options);
     this.#addIntake(holder);
     await holder.serve(work(holder, job)).catch(ignoring("closed"));
+    await this.#outlastDrain(options.signal);
+  }
+  /**
+   * During a drain, a block around the caller isn't signalled yet. If the call ended, that block
+   * would count as finished or failed.
+   * @param {AbortSignal} [signal]
+   */
+  async #outlastDrain(signal) {
     if (!this.#closing) return;
-    const rest = new Scope(this.#transport.root, options.signal);
+    const rest = new Scope(this.#transport.root, signal);
     if (!rest.cancelled) await new Promise((resolve2) => rest.onCancel.add(() => resolve2(null)));
     await rest.close();
   }
@@ -1755,9 +1777,9 @@ async function serveAbortable(holder, recipe, signal) {
     return await holder.serve(recipe);
   } catch (failure) {
     const error = ours(failure);
-    if (error.code !== "closed" || !signal?.aborted) throw error;
-    if (error.cause !== signal.reason) holder.warnOfCause(error);
-    throw signal.reason;
+    if (error.code !== "closed") throw error;
+    if (hasOwnCause(error)) throw error.cause;
+    throw signal?.aborted ? signal.reason : error;
   }
 }
 __name(serveAbortable, "serveAbortable");

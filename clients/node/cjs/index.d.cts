@@ -112,7 +112,10 @@ export class Client {
     queue: string,
     job: (item: Item) => unknown,
     options?: {
-      /** How long a job may go on at a stop before it is signalled; 0 by default. */
+      /**
+       * How long a job may go on at a stop before it is signalled; 0 by default. The job must
+       * heed only `item.signal`: if it returns during the drain, its item is acknowledged.
+       */
       drainMs?: number;
       /** Stops this worker. The signal of a grant does so without a drain. */
       signal?: AbortSignal;
@@ -156,14 +159,13 @@ export interface Grant extends Held {
   /** Keeps an Item from passing as a fence. */
   readonly attempts?: never;
   /** Does the same for a Run. */
-  readonly [isRun]?: never;
+  readonly _run?: never;
 }
-
-declare const isRun: unique symbol;
 
 /** A run of a job of `once`. It isn't a fence. */
 export interface Run extends Held {
-  readonly [isRun]?: true;
+  /** Only marks the type, and is never set. */
+  readonly _run?: true;
 }
 
 /** An item of a queue. `attempts` counts its deliveries, including this one. */

@@ -1,5 +1,5 @@
 // The calls of a client, as requests of the HTTP API. index.d.ts describes them.
-import { ignoring, ours, problems } from "./errors.js";
+import { hasOwnCause, ignoring, ours, problems } from "./errors.js";
 import { fences } from "./grant.js";
 import { Holder } from "./holder.js";
 import { PROCESS_NAME } from "./lease.js";
@@ -185,7 +185,10 @@ export class Client {
     const first = holder.acquire();
     const failed = () => {}; // the caller gets that error
     void holder.serve(first.then((held) => keepRegistered(holder, held), failed));
-    await first;
+    await first.catch(async (error) => {
+      await this.#outlastDrain();
+      throw error;
+    });
     return { close: () => holder.close() };
   }
 
@@ -228,10 +231,17 @@ export class Client {
     const holder = new Holder(this.#transport, `queue ${queue}`, request, options);
     this.#addIntake(holder);
     await holder.serve(work(holder, job)).catch(ignoring("closed"));
+    await this.#outlastDrain(options.signal);
+  }
 
-    // During a drain, a block around this call isn't signalled yet, and would count as finished.
+  /**
+   * During a drain, a block around the caller isn't signalled yet. If the call ended, that block
+   * would count as finished or failed.
+   * @param {AbortSignal} [signal]
+   */
+  async #outlastDrain(signal) {
     if (!this.#closing) return;
-    const rest = new Scope(this.#transport.root, options.signal);
+    const rest = new Scope(this.#transport.root, signal);
     if (!rest.cancelled) await new Promise((resolve) => rest.onCancel.add(() => resolve(null)));
     await rest.close();
   }
@@ -305,8 +315,8 @@ async function serveAbortable(holder, recipe, signal) {
     return await holder.serve(recipe);
   } catch (failure) {
     const error = ours(failure);
-    if (error.code !== "closed" || !signal?.aborted) throw error;
-    if (error.cause !== signal.reason) holder.warnOfCause(error);
-    throw signal.reason;
+    if (error.code !== "closed") throw error;
+    if (hasOwnCause(error)) throw error.cause;
+    throw signal?.aborted ? signal.reason : error;
   }
 }

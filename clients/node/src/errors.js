@@ -46,3 +46,13 @@ export function ignoring(...codes) {
     throw error;
   };
 }
+
+/**
+ * Whether a block has ended with an error that is more than an echo of its signal. This guess only
+ * decides what the caller sees, and never whether work counts.
+ * @param {Error} loss
+ */
+export function hasOwnCause({ cause }) {
+  if (cause instanceof CoordError) return cause.code !== "closed";
+  return Boolean(cause) && !/abort|cancel/i.test(String(Object(cause).name));
+}

@@ -1,8 +1,8 @@
 // The rules for holders, which are the same for locks, terms, runs, instances and items.
 import { inspect } from "node:util";
 import { now, within } from "./clock.js";
-import { CoordError, GrantLostError, OutcomeUnknownError } from "./errors.js";
-import { ours, problems, temporary, unreachable } from "./errors.js";
+import { GrantLostError, OutcomeUnknownError } from "./errors.js";
+import { hasOwnCause, ours, problems, temporary, unreachable } from "./errors.js";
 import { Held } from "./grant.js";
 import { GrantLease } from "./grantlease.js";
 import { ENDED } from "./lease.js";
@@ -10,6 +10,7 @@ import { Backoff, Scope } from "./scope.js";
 import { PATIENCE } from "./transport.js";
 import { url } from "./values.js";
 
+/** @import { CoordError } from "./errors.js" */
 /** @import { Request, Transport } from "./transport.js" */
 
 const TAKEN = ["lock_held", "node_exists", "no_space", "quota_exceeded"];
@@ -117,7 +118,7 @@ export class Holder extends Scope {
       const exact = left < 10_000 ? `${left}ms` : null; // the transport rounds up to whole seconds
       request = { ...request, target: url(request.target, { wait: exact }), wait: left };
     }
-    patience = Math.min(patience, Math.max(limit - now() - (request.wait ?? 0), 1000));
+    patience = Math.min(patience, Math.max(limit - now(), PATIENCE));
 
     const result = await lease.acquire(this.what, request, patience).catch((error) => {
       this.#inDoubt ||= lease.granted || problems.get(error)?.outcome === "unknown";
@@ -170,11 +171,10 @@ export class Holder extends Scope {
     }
   }
 
-  /** Shows the cause of a loss that no caller gets, unless it only echoes the signal. */
-  warnOfCause(/** @type {Error} */ { cause }) {
-    const { name, code } = Object(cause);
-    const echo = name === "AbortError" || (cause instanceof CoordError && code === "closed");
-    if (cause && !echo) this.warn(`${this.what}: error after the signal: ${inspect(cause)}`);
+  /** Shows the cause of a loss that no caller gets. @param {Error} loss */
+  warnOfCause(loss) {
+    if (!hasOwnCause(loss)) return;
+    this.warn(`${this.what}: error after the signal: ${inspect(loss.cause)}`);
   }
 
   /** Starts the one timeout that the last requests of a grant share, and returns its end. */

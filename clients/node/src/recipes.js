@@ -1,6 +1,7 @@
 // Locks, elections, runs, workers and registrations: when a program's code runs under a grant.
 import { inspect } from "node:util";
-import { GrantLostError, ours, temporary } from "./errors.js";
+import { now, within } from "./clock.js";
+import { CoordError, GrantLostError, hasOwnCause, ours, temporary } from "./errors.js";
 import { fences } from "./grant.js";
 import { ENDED } from "./lease.js";
 import { Scope } from "./scope.js";
@@ -26,6 +27,8 @@ export async function hold(holder, check, use, wait = Infinity) {
   held.fence = `${check.op === "term" ? "term:" : ""}${escapeName(check.dir)}=${grant.token}`;
   fences.set(grant, held);
 
+  const { timeout } = holder.transport.settings;
+  let end = 0;
   try {
     const outcome = await holder.run(held, () => use(grant));
     if ("error" in outcome) throw outcome.error;
@@ -34,13 +37,15 @@ export async function hold(holder, check, use, wait = Infinity) {
     // but its retry can't tell that from its own first attempt.
     const body = toJson({ checks: [{ ...check, token: grant.token }] });
     const request = { method: "POST", target: "/v1/txn", body };
-    await holder.transport.call(new Scope(), request, holder.deadline()).catch((error) => {
+    end = now() + timeout;
+    await holder.transport.call(new Scope(), request, end).catch((error) => {
       if (error.code === "stale_token") throw held.lose(error.code, error.message);
       holder.warn(`can't tell if ${held.what} was broken: ${error.message}`);
     });
     return outcome.value;
   } finally {
-    await holder.release();
+    // If the check has used up the caller's time, the release goes on in the background.
+    await (end ? within(Math.max(end - now(), 0), holder.release()) : holder.release());
   }
 }
 
@@ -59,6 +64,10 @@ export async function elect(holder, name, lead) {
       const ended = error instanceof GrantLostError || (led && temporary.has(error));
       const stopped = holder.cancelled && !led;
       if (!ended && !stopped) throw error;
+
+      // No further term can make up for the program's own failure.
+      const failed = hasOwnCause(error) && !(error.cause instanceof CoordError);
+      if (failed && holder.cancelled) throw error.cause;
       holder.warnOfCause(error);
       await holder.backoff.wait(error);
     }
@@ -82,8 +91,9 @@ export async function runOnce(holder, job) {
       await holder.report({ method: "POST", target }, () => held.valid);
     } catch (failure) {
       const error = ours(failure);
-      if (!failed && ENDED.includes(error.code)) throw held.lose(error.code, error.message);
-      if (!failed && !temporary.has(error)) throw error;
+      const expired = error.code !== "not_holder" && ENDED.includes(error.code);
+      if (!failed && error.code === "not_holder") throw held.lose(error.code, error.message);
+      if (!failed && !expired && !temporary.has(error)) throw error;
       holder.warn(`${held.what} may run again, because its end wasn't confirmed: ${error.message}`);
     }
 

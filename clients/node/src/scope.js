@@ -1,27 +1,30 @@
 // Cancellation: a client, its recipes and its watches form a tree that ends from the top.
 import { clearTimeout, setTimeout } from "./clock.js";
 import { CoordError } from "./errors.js";
+import { demand } from "./values.js";
 
 /**
  * The scopes of a signal share one listener, because Node warns of a leak at eleven.
- * @type {WeakMap<AbortSignal, Set<Scope>>}
+ * @type {WeakMap<AbortSignal, { scopes: Set<Scope>, abort: () => void }>}
  */
 const listening = new WeakMap();
 
-/** @this {AbortSignal} */
-function abortScopes() {
-  for (const scope of listening.get(this) ?? []) scope.abort(this.reason);
-}
-
 /** Returns the function that stops listening. @param {AbortSignal} signal @param {Scope} scope */
 function listen(signal, scope) {
-  const scopes = listening.get(signal) ?? new Set();
-  if (!scopes.size) signal.addEventListener("abort", abortScopes);
-  listening.set(signal, scopes.add(scope));
+  demand(typeof signal.addEventListener === "function", "signal must be an AbortSignal", signal);
 
+  /** @type {{ scopes: Set<Scope>, abort: () => void }} */
+  const shared = listening.get(signal) ?? {
+    scopes: new Set(),
+    abort: () => shared.scopes.forEach((each) => each.abort(signal.reason)),
+  };
+  listening.set(signal, shared);
+
+  if (!shared.scopes.size) signal.addEventListener("abort", shared.abort);
+  shared.scopes.add(scope);
   return () => {
-    scopes.delete(scope);
-    if (!scopes.size) signal.removeEventListener("abort", abortScopes);
+    shared.scopes.delete(scope);
+    if (!shared.scopes.size) signal.removeEventListener("abort", shared.abort);
   };
 }
 

@@ -20,7 +20,7 @@ export function allow(options, ...names) {
 /** @param {string} name @param {number} value @param {number} least */
 export function checkTime(name, value, least) {
   const valid = typeof value === "number" && value >= least && value <= 1e9; // timers overflow
-  demand(valid, `${name} must be ${least} to 1e9 milliseconds`, value);
+  demand(valid, `${name} must be a number of milliseconds from ${least} to 1e9`, value);
 }
 
 /** Writes a duration whose maximum the member checks. @param {string} name @param {number} [ms] */

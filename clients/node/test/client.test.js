@@ -83,10 +83,10 @@ test("a grant that arrives during close is released unused", async () => {
   await Promise.all(calls);
 });
 
-test("close inside a block waits out the grace, and a later error is the cause", async () => {
+test("close inside a block waits out the grace, and a later error is passed on", async () => {
   const { client, times } = fake();
   const locking = client.lock("a", () => client.close().then(() => Promise.reject("late")));
-  await rejects(locking, { name: "GrantLostError", cause: "late" });
+  await rejects(locking, /^late$/);
   deepEqual(times(RELEASE), [3000]);
 });
 
@@ -137,4 +137,48 @@ test("a minimum hold that may be the call's own isn't reported as lock_held", as
 
 test("a program's fake clock costs no grant", async (t) => {
   await fake().client.lock("a", () => t.mock.method(performance, "now", () => 1e9));
+});
+
+test("a stop hides only the errors that echo its signal", async () => {
+  const { client } = fake((route) => /elections/.test(route) ? { term: "7" } : null);
+  const stopWith = (error) => {
+    const stop = new AbortController();
+    const lead = () => {
+      stop.abort();
+      throw error;
+    };
+    return client.elect("a", lead, { signal: stop.signal });
+  };
+
+  await stopWith({ name: "CanceledError" });
+  await rejects(stopWith(new Error("disk full")), { message: "disk full" });
+});
+
+test("a signal need not be the `this` of its listeners", async () => {
+  const listeners = [];
+  const signal = { addEventListener: (_, it) => listeners.push(it), removeEventListener: nothing };
+  const { client, times } = fake();
+  await client.work("a", () => sleep(1).then(listeners[0]), { signal });
+  deepEqual(times("POST /release"), [1]);
+});
+
+test("a long wait for a lock leaves a slow member more time with each attempt", async () => {
+  const { client } = fake((route, _, silence) => {
+    if (/locks/.test(route)) return sleep(6000);
+    return route === "POST /renew" && silence < 2500 ? SILENCE : null;
+  });
+  equal(await client.lock("a", () => "done", { waitMs: 30_000 }), "done");
+});
+
+test("a release outlasts an outage that has used up the time of the call", async () => {
+  const { client, sent, times } = fake(() => (sent.length > 2 && time < 11_000 ? SILENCE : null));
+  await client.lock("a", nothing);
+  await client.close();
+  ok(times(RELEASE).at(-1) >= 11_000);
+});
+
+test("a finished run that expires before its record succeeds", async () => {
+  const expired = { code: "session_expired", outcome: "decided" };
+  const { client } = fake((route) => (route === "POST /end" ? expired : null));
+  equal(await client.once("a", nothing, { everyMs: 1 }), true);
 });

@@ -41,7 +41,7 @@ export function fake(respond = () => {}, options = {}) {
   Pool.prototype.exchange = async (scope, { options: request, silence }) => {
     const route = `${request.method} ${request.path.split("?")[0]}`;
     sent.push({ ...request, route, time });
-    const body = (await respond(route, request)) ?? usual[route] ?? { stat: {} };
+    const body = (await respond(route, request, silence)) ?? usual[route] ?? { stat: {} };
     if (body === SILENCE) {
       await scope.sleep(silence);
       throw unreachable("no response in time", true);
