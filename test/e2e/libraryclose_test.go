@@ -106,7 +106,7 @@ func libraryDrain(s *stage) {
 	interrupted.do("end")
 	s.awaitList("/v1/services"+s.dir, "instances", 0)
 	late := c.begin("work", s.name, aBlock, draining)
-	c.try("register", s.name, anInstance).fails("closed")
+	registering := c.begin("register", s.name, anInstance)
 
 	// All that a job may need goes on.
 	c.do("set", s.dir, "x", named{"fence": term})
@@ -118,6 +118,7 @@ func libraryDrain(s *stage) {
 	locking.next().expect("result")
 
 	// A block around a worker would count as finished if that returned before the block's signal.
+	registering.pending()
 	workers := []*driverCall{patient, hasty, idle, late}
 	for _, worker := range workers {
 		worker.pending()
@@ -131,6 +132,7 @@ func libraryDrain(s *stage) {
 		worker.next().expect("result")
 	}
 	term.do("lost")
+	registering.next().fails("closed")
 	watch.do("next").is(nil)
 	closing.pending()
 

@@ -2,41 +2,61 @@
 
 from __future__ import annotations
 
+import inspect
 import sys
-from collections.abc import Iterator
+import threading
 from types import FrameType
 from typing import Generic, TypeVar
 
 T = TypeVar("T")
 
 
-def _frames() -> Iterator[tuple[int, int]]:
-    """Identifies the callers. A reference to a frame would keep an abandoned generator alive."""
-    frame: FrameType | None = sys._getframe(1)
-    while frame:
-        yield id(frame), id(frame.f_code)
-        frame = frame.f_back
+def running_task() -> object:
+    """Returns the task of asyncio or None, without importing asyncio."""
+    asyncio = sys.modules.get("asyncio")
+    try:
+        return asyncio and asyncio.current_task()
+    except (RuntimeError, AttributeError):  # no loop runs, or another thread is importing it
+        return None
+
+
+class _Place:
+    """Where the caller runs: in which thread and task, and in which innermost generator."""
+
+    def __init__(self) -> None:
+        self.runner = (threading.get_ident(), running_task())
+
+        frame: FrameType | None = sys._getframe(1)
+        generators = inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
+        while frame and not frame.f_code.co_flags & generators:
+            frame = frame.f_back
+        self.generator = frame  # which doesn't keep an abandoned generator alive
+
+    def likeness(self, other: _Place) -> tuple[bool, bool, bool]:
+        generator, runner = self.generator is other.generator, self.runner == other.runner
+        return generator and self.generator is not None, runner, generator and runner
 
 
 class Blocks(Generic[T]):
     """`__exit__` isn't told its block. A semaphore has several, and so has a lock after a loss.
 
-    The thread doesn't tell either, because a pool may advance a generator. But the function with
-    the `with` statement, or with the ExitStack, is among the callers at both ends of its block.
+    A block ends in the thread and task where it began, unless a generator carries it to others.
+    Blocks of the same place are nested.
     """
 
     def __init__(self) -> None:
-        self._callers: dict[T, set[tuple[int, int]]] = {}
+        self._places: dict[T, _Place] = {}
 
     def add(self, block: T) -> None:
-        self._callers[block] = set(_frames())
+        self._places[block] = _Place()
 
     def pop(self) -> T:
-        blocks = self._callers.copy()
-        if not blocks:
+        here = _Place()
+        likeness = {block: here.likeness(place) for block, place in self._places.copy().items()}
+        if not likeness:
             raise RuntimeError("the lock isn't held")
 
-        # Newest first: blocks may nest, and a frame's id may once have been that of another.
-        found = (b for frame in _frames() for b in reversed(blocks) if frame in blocks[b])
-        block = next(found, next(iter(blocks)))
-        return block if self._callers.pop(block, None) else self.pop()
+        block = max(reversed(likeness), key=likeness.__getitem__)
+        if not any(likeness[block]):  # it was moved by hand; of a mutex, only the newest is held
+            block = next(iter(likeness))
+        return block if self._places.pop(block, None) else self.pop()

@@ -15,13 +15,19 @@ from typing import Any, Generic, TypeVar
 from ._client import Client
 from ._errors import CoordError, GrantLostError, log
 from ._grant import Held
+from ._grantlease import GrantLease
 
 T = TypeVar("T")
 
 RELEASE_WAIT = 1.0  # seconds for which a cancelled task waits; the thread then releases alone
 
+# wait_for and TaskGroup can drop a cancellation. That looks like a slow cleanup, so it is repeated
+# only when the grant is about to pass on.
+CLEANUP = 0.8  # share of the time to stop
+CANCEL_EVERY = 0.05  # seconds
 
-def in_thread(function: Callable[[], T]) -> asyncio.Future[T]:
+
+def in_thread(function: Callable[[], T]) -> futures.Future[T]:
     """Gives a wait its own thread. In a pool, waiters would keep out the holder's calls."""
     future: futures.Future[T] = futures.Future()
     future.set_running_or_notify_cancel()
@@ -33,7 +39,7 @@ def in_thread(function: Callable[[], T]) -> asyncio.Future[T]:
             future.set_exception(error)
 
     threading.Thread(target=run, name="coordkv wait", daemon=True).start()
-    return asyncio.wrap_future(future)
+    return future
 
 
 async def call_to_its_end(function: Callable[[T], object], argument: T) -> None:
@@ -80,7 +86,9 @@ class Block:
         self.error: BaseException | None = None
         self.told = False  # some cancellation is unwinding it, and another would cut its cleanup
         self._task: asyncio.Task[Any] | None = None
-        self._cancelled = False
+        self._cancels = 0
+        self._timer: asyncio.TimerHandle | None = None
+        self.owns_task = False
 
     def __enter__(self) -> None:
         self.held.check()  # the loop may have been blocked since the grant
@@ -94,27 +102,50 @@ class Block:
 
     def signal(self) -> None:
         """Cancels the task once, for the outermost of its lost blocks."""
-        if not self._task or self.told:
+        if not self._task:
+            return
+
+        lease = self.held._scope
+        assert isinstance(lease, GrantLease)
+        delay = max(CLEANUP * lease.time_to_stop(), CANCEL_EVERY)
+        self._timer = self._task.get_loop().call_later(delay, self._insist, True)
+        if self.told:
             return
 
         blocks = self._of_task[self._task]
         with self.held._scope.mutex:  # a close may be in the middle of its signals
             first = next(block for block in blocks if block.held.lost.is_set() and not block.told)
-        first._cancelled = self._task.cancel()
+        first._cancels += self._task.cancel()
         for block in blocks[blocks.index(first) :]:
             block.told = True
+
+    def _insist(self, first: bool) -> None:
+        if self._task and self._task.cancel():
+            self._cancels += 1
+            self._timer = self._task.get_loop().call_later(CANCEL_EVERY, self._insist, False)
+            if first:
+                log.warning("coord: cancelling the work under %s again", self.held._what)
 
     def __exit__(self, _: object, error: BaseException | None, __: object) -> None:
         task, self._task = self._task, None
         assert task
         self._of_task[task].remove(self)
-        only_ours = self._cancelled and getattr(task, "uncancel", int)() <= self._cancels_before
+        if self._timer:
+            self._timer.cancel()
 
+        for _ in range(self._cancels):
+            getattr(task, "uncancel", int)()
+        others = getattr(task, "cancelling", int)() > self._cancels_before
+        ours = self.owns_task or (self._cancels and not others)
+
+        # Libraries may turn the cancellation into an error of their own.
+        stopped = (
+            ours if isinstance(error, asyncio.CancelledError) else isinstance(error, Exception)
+        )
         if error is None:
             self.held._finish()
-        elif only_ours and isinstance(error, (asyncio.CancelledError, Exception)):
-            # Libraries may turn the cancellation into an error of their own.
-            if not isinstance(error, (asyncio.CancelledError, CoordError)):
+        elif stopped and self.held.lost.is_set():
+            if not isinstance(_ungrouped(error), (asyncio.CancelledError, CoordError)):
                 log.warning("coord: %s has stopped with an error", self.held._what, exc_info=error)
             raise self.held._lost_error() from error
 
@@ -136,7 +167,7 @@ class Recipe(Generic[T]):
         self._left = False  # the loop enters no more blocks
         self._block: Block | None = None
 
-        self.ended = in_thread(lambda: recipe(client, self._body))
+        self.ended = asyncio.wrap_future(in_thread(lambda: recipe(client, self._body)))
         self.ended.add_done_callback(lambda _: self._blocks.put_nowait(None))
 
     def _body(self, held: Held) -> None:
@@ -148,6 +179,7 @@ class Recipe(Generic[T]):
             if self._left or self._loop.is_closed():
                 self._scope.cancel()
                 break
+
             if not signalled and loss.is_set():
                 signalled = True
                 self._post(block.signal)
@@ -183,7 +215,7 @@ class Recipe(Generic[T]):
                 with block:
                     await call_to_its_end(function, block.held)
             except BaseException as error:
-                block.error = error
+                block.error = _ungrouped(error)
 
         def stop() -> None:
             self._scope.cancel()  # first, so that a job that returns isn't acknowledged
@@ -191,6 +223,7 @@ class Recipe(Generic[T]):
                 each.told = True
             task.cancel()
 
+        block.owns_task = True
         task = asyncio.ensure_future(call())
         await _Until(task, stop)
         block.end(asyncio.CancelledError() if task.cancelled() else block.error)
@@ -207,6 +240,13 @@ class Recipe(Generic[T]):
         self.ended.add_done_callback(lambda ended: _log_unseen(ended.exception(), error))
         if not (self.ended.done() or isinstance(error, GeneratorExit)):
             await asyncio.wait([self.ended], timeout=RELEASE_WAIT)
+
+
+def _ungrouped(error: BaseException) -> BaseException:
+    """A TaskGroup wraps the errors by which `elect` knows an outage or a loss."""
+    group = type(error).__name__ == "ExceptionGroup"
+    parts = [_ungrouped(part) for part in getattr(error, "exceptions", ())] if group else []
+    return parts[0] if parts and all(isinstance(part, CoordError) for part in parts) else error
 
 
 def _log_unseen(error: BaseException | None, seen: BaseException | None) -> None:

@@ -7,13 +7,13 @@ import json
 import math
 import re
 import ssl
-import sys
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from typing import Any
 
 from . import _closing, _recipes
+from ._blocks import running_task
 from ._config import Config, OnChange
 from ._errors import CoordError, log, unreachable
 from ._grant import Grant, Held, Item, Run
@@ -51,9 +51,9 @@ READS = ("check", "get", "exists", "children", "subtree", "get_acl", "rank", "ho
 class _Local:
     """A client's connections and leases in one process."""
 
-    def __init__(self, transport: Transport, grace: float, inherited: _Local | None) -> None:
+    def __init__(self, transport: Transport, inherited: _Local | None) -> None:
         self.transport, self.writer = transport, Writer(transport)
-        _closing.clients[transport] = grace
+        _closing.transports.add(transport)
         if inherited and inherited.transport.root.cancelled.is_set():
             transport.root.cancel()
 
@@ -86,8 +86,8 @@ class Client(Closing):
         _check_seconds("session_ttl", session_ttl, 0.1)
         _check_seconds("grace", grace, 0)
         settings = Settings(endpoints, token, tls)
-        self._local = PerProcess[_Local](
-            lambda inherited: _Local(Transport(settings, timeout, session_ttl), grace, inherited)
+        self._per_process = PerProcess[_Local](
+            lambda inherited: _Local(Transport(settings, timeout, session_ttl, grace), inherited)
         )
 
     def close(self) -> None:
@@ -95,7 +95,7 @@ class Client(Closing):
 
         After the grace, it releases the rest.
         """
-        _closing.close(self._local.get().transport)
+        _closing.close(self._per_process.get().transport)
 
     def get(self, path: str) -> Node | None:
         """Reads a node, or returns None if it doesn't exist."""
@@ -199,14 +199,16 @@ class Client(Closing):
             _check_seconds("wait", patience, 0)
         if limit is not None and (type(limit) is not int or limit < 1):
             raise ValueError(f"limit must be a number of holders, 1 or more, not {limit!r}")
+        if not isinstance(shared, bool):  # "false" would admit a second holder
+            raise TypeError(f"shared must be True or False, not {shared!r}")
 
-        target = url(f"/v1/locks/{escape_name(name)}", limit=limit, shared=bool(shared) or None)
+        target = url(f"/v1/locks/{escape_name(name)}", limit=limit, shared=shared or None)
         target = url(target, at_least=_duration("at_least", at_least))
 
         def new_block() -> AbstractContextManager[Grant]:
             request = Request("POST", url(target, owner=process_name()), wait=LOCK_WAIT)
             holder = self._holder(Grant, f"lock {name}", request)
-            return _recipes.hold(holder, name, patience, shared=bool(shared), slots=limit or 0)
+            return _recipes.hold(holder, name, patience, shared=shared, slots=limit or 0)
 
         return _recipes.Lock(new_block)
 
@@ -309,7 +311,7 @@ class Client(Closing):
         return self._send(new_request(method, path, query, body, headers), fence)
 
     def _where(self) -> tuple[Transport, Scope]:
-        transport, scope = self._local.get().transport, self._own_scope
+        transport, scope = self._per_process.get().transport, self._own_scope
         return transport, scope if scope and not scope.inherited() else transport.root
 
     def _cancellable(self) -> tuple[Client, Scope]:
@@ -322,8 +324,7 @@ class Client(Closing):
         self, kind: type[H], what: str, request: Request, drain: float | None = None
     ) -> Holder[H]:
         # An error would break notebooks, whose cells run in a loop.
-        running_loop = getattr(sys.modules.get("asyncio"), "_get_running_loop", lambda: None)
-        if not self._warned_of_loop and running_loop():
+        if not self._warned_of_loop and running_task():
             self._warned_of_loop = True
             text = "coord: waiting for %s blocks the event loop, perhaps for ever; use coordkv.aio"
             log.warning(text, what)
@@ -347,7 +348,7 @@ class Client(Closing):
         needs_key = request.writes and "idempotency-key" not in request.headers
         try:
             if needs_key and DATA_ROUTE.match(request.target):
-                return self._local.get().writer.write(request, end)
+                return self._per_process.get().writer.write(request, end)
             return transport.call(scope, request, end)
         except CoordError as error:
             if error.code != "stale_token" or error._of_operation or fence is UNGUARDED:
@@ -403,4 +404,4 @@ def _duration(name: str, value: float) -> str | None:
 
 def _check_seconds(name: str, value: float, least: float) -> None:
     if isinstance(value, bool) or not isinstance(value, (int, float)) or not least <= value < 1e8:
-        raise ValueError(f"{name} must be a number of seconds, {least} or more, not {value!r}")
+        raise ValueError(f"{name} must be a number of seconds from {least} to 1e8, not {value!r}")

@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import atexit
+import sys
+import threading
 import time
 import weakref
 
-from ._errors import log
+from ._errors import CoordError, log
 from ._grantlease import GrantLease
 from ._holder import Holder
 from ._transport import Transport
 
 EXIT_TIMEOUT = 2.0  # seconds for the releases, so that an outage hardly delays a script
 
-# Each client's transport in this process, with its grace.
-clients: weakref.WeakKeyDictionary[Transport, float] = weakref.WeakKeyDictionary()
+transports: weakref.WeakSet[Transport] = weakref.WeakSet()  # of all clients
 
 
 def close(transport: Transport) -> None:
@@ -24,7 +25,7 @@ def close(transport: Transport) -> None:
     finally:
         transport.root.cancel()
 
-    _await_blocks(transport, time.monotonic(), clients[transport])
+    _await_blocks(transport, time.monotonic())
     transport.root.join(time.monotonic() + transport.timeout)
     transport.close_idle(0)
 
@@ -47,8 +48,9 @@ def _drain(transport: Transport) -> None:
         holder.cancel()
 
 
-def _await_blocks(transport: Transport, began: float, grace: float) -> None:
+def _await_blocks(transport: Transport, began: float) -> None:
     """Releases what is left after the grace. Its expiry would delay the successor by a ttl."""
+    grace = transport.grace
     for lease in transport.root.below(GrantLease):
         if lease.cancelled.is_set() and not lease.idle.wait(began + grace - time.monotonic()):
             if held := lease.held:
@@ -57,22 +59,53 @@ def _await_blocks(transport: Transport, began: float, grace: float) -> None:
             lease.leave()
 
 
-@atexit.register
 def _release_at_exit() -> None:
-    """Ends only grants, because the program's own exit handlers may still use a client."""
-    own = [(each, grace) for each, grace in clients.copy().items() if not each.root.inherited()]
+    """Ends only grants. A close would delay every script in an outage."""
+    own = [each for each in list(transports) if not each.root.inherited()]
+    _hide_stops_of_threads()
     began = time.monotonic()
 
     holders = []
-    for transport, _ in own:
+    for transport in own:
         with transport.root.mutex:
             for holder in transport.root.below(Holder):
                 holder.cancel()
                 holders.append(holder)
 
-    for transport, grace in own:
-        _await_blocks(transport, began, grace)
+    for transport in own:
+        _await_blocks(transport, began)
 
     end = time.monotonic() + EXIT_TIMEOUT
     for holder in holders:
         holder.join(end)
+
+
+def _hide_stops_of_threads() -> None:
+    """Daemon threads end silently at an exit, also if the library has to wake them."""
+    report = threading.excepthook
+
+    def hook(args: threading.ExceptHookArgs) -> None:
+        if not (isinstance(args.exc_value, CoordError) and args.exc_value.code == "closed"):
+            report(args)
+
+    threading.excepthook = hook
+
+
+class _AfterExitHandlers:
+    """Earlier exit handlers run later, and may still need grants, as multiprocessing's join does.
+
+    CPython drops its handlers after it has called them all, while threads still run. In an
+    interpreter that doesn't, grants expire.
+    """
+
+    _exiting = False
+
+    def __call__(self) -> None:
+        self._exiting = True
+
+    def __del__(self) -> None:
+        if self._exiting and not sys.is_finalizing():
+            _release_at_exit()
+
+
+atexit.register(_AfterExitHandlers())

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable, Mapping
 from typing import Any, NoReturn
 
@@ -12,6 +13,8 @@ from ._scope import Backoff, Closing, Scope
 from ._transport import Transport
 from ._values import escape_name
 from ._watch import poll
+
+FIRST_READ = 1.0  # seconds for which a forked child waits for newer values than its parent's
 
 OnChange = Callable[[Mapping[str, str]], object]
 
@@ -46,6 +49,14 @@ class Config(Closing):
     def error(self) -> CoordError | None:
         """Why the values may be out of date, or None."""
         return self._followers.get().start().error
+
+    @error.setter
+    def error(self, error: CoordError | None) -> None:  # for tests that imitate an outage
+        self._followers.get().error = error
+
+    @error.deleter
+    def error(self) -> None:
+        self.error = None
 
     def close(self) -> None:
         """Ends it. Any thread may call this, also more than once."""
@@ -82,15 +93,15 @@ class Follower(Scope):
             if not (self._started or self.cancelled.is_set()):
                 reported = self.values
                 if not self._since:  # the fork may have been long ago
-                    self._try_fetch()
+                    self._try_fetch(time.monotonic() + FIRST_READ)
                 self._started = True
                 threading.Thread(target=self._follow, daemon=True).start()
                 if self._on_change:
                     threading.Thread(target=self._report, args=[reported], daemon=True).start()
         return self
 
-    def _fetch(self) -> None:
-        response = self._transport.call(self, poll(self._target, self._since))
+    def _fetch(self, end: float = 0) -> None:
+        response = self._transport.call(self, poll(self._target, self._since), end)
         if self.values and not response["values"] and not response["version"]:
             raise CoordError("no_node", "it was deleted, so its last values stay")
 
@@ -98,9 +109,9 @@ class Follower(Scope):
         self.error, self._since = None, response["next"]
         self._changed.set()
 
-    def _try_fetch(self) -> None:
+    def _try_fetch(self, end: float = 0) -> None:
         try:
-            self._fetch()
+            self._fetch(end)
         except CoordError as error:
             self.error, self._since = error, None  # the cluster may have been replaced
 

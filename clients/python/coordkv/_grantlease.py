@@ -94,6 +94,10 @@ class GrantLease(Lease):
             if self.idle.is_set():
                 self.renewals.cancel()
 
+    def time_to_stop(self) -> float:
+        """Returns the seconds from a block's signal until its grant may pass on."""
+        return self.transport.grace if self.cancelled.is_set() else (1 - VALID) * self.ttl
+
     def _renew(self, held: Held, patience: float) -> float:
         """Returns the new deadline. A plain keep-alive wouldn't notice a broken lock."""
         sent = time.monotonic()

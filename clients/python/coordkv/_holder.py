@@ -42,7 +42,7 @@ class Holder(Scope, Generic[H]):
         drain: float | None = None,
     ) -> None:
         self.transport, self.what = transport, what
-        self.parent, self.drain = parent, drain
+        self.drain = drain
         self._kind, self._request = kind, request
         self._earlier: list[GrantLease] = []  # the last few that may still be open
         super().__init__(parent)
@@ -51,6 +51,11 @@ class Holder(Scope, Generic[H]):
         if self.drain is not None and self.transport.closing_since is not None:
             self.cancel()
         super().check()
+
+    def outlast_drain(self) -> None:
+        """Until its signal, a block around the caller would count as finished or failed."""
+        if self._parent and self.transport.closing_since is not None:
+            self._parent.cancelled.wait()
 
     def acquire(self, wait: float = math.inf) -> H:
         began = time.monotonic()
@@ -93,7 +98,7 @@ class Holder(Scope, Generic[H]):
         if left < request.wait:  # the transport rounds a wait up to whole seconds
             exact = f"{math.ceil(1000 * left)}ms" if left < 10 else None
             request = replace(request, target=url(request.target, wait=exact), wait=left)
-        patience = min(patience, max(PATIENCE, end - time.monotonic() - request.wait))
+        patience = min(patience, max(PATIENCE, end - time.monotonic()))
 
         response = self._ask(request, patience)
         if not response:

@@ -48,13 +48,24 @@ def to_its_end(holder: Holder[H], function: Callable[[H], object]) -> Callable[[
     def call(held: H) -> None:
         result = checked(held)
         while isinstance(result, futures.Future):
-            # A loss doesn't cancel it, because it would then be done before its work has stopped.
-            while not result.done():
-                futures.wait([result], 0.1)
-                holder.lease.renewals.check()  # its event loop may have ended
+            _await(holder, result)
             result = _unless_lazy(function, result.result())
 
     return call
+
+
+def _await(holder: Holder[H], future: futures.Future[object]) -> None:
+    """This never cancels the future, which could then be done before its work has stopped."""
+    try:
+        while not (future.done() or holder.lease.renewals.cancelled.is_set()):
+            futures.wait([future], 0.1)
+    except BaseException:  # a signal handler has interrupted the wait, but not the work
+        holder.lease.cancel()
+        futures.wait([future], holder.transport.grace)
+        raise
+
+    if not future.done():  # the grace is over, and its event loop may have ended
+        holder.lease.check()
 
 
 @contextmanager
@@ -139,10 +150,10 @@ def _record(holder: Holder[Run], run: Run) -> None:
     try:
         holder.report(run, Request("POST", url(run._response["release"], status="ok")))
     except CoordError as error:
-        if error.code in ENDED:
+        if error.code == "not_holder":
             run._loss.happen(error.code, error.args[1])
             run.check()
-        if not error._temporary:
+        if not (error._temporary or error.code in ENDED):
             raise
         log.warning("coord: %s may run again in this period: %s", holder.what, error._summary)
         holder.release(time.monotonic())
@@ -166,9 +177,7 @@ def work(holder: Holder[Item], job: Callable[[Item], None]) -> None:
     finally:
         holder.release()
 
-    # While other jobs drain, a block around this call isn't signalled, and would count as finished.
-    if holder.transport.closing_since is not None:
-        holder.parent.cancelled.wait()
+    holder.outlast_drain()
 
 
 def _run(holder: Holder[Item], job: Callable[[Item], None], item: Item) -> Request:
@@ -210,8 +219,10 @@ class Registration(Closing):
         try:
             held = holder.acquire()
             threading.Thread(target=self._keep, args=[held], daemon=True).start()
-        except BaseException:
+        except BaseException as error:
             holder.release()
+            if isinstance(error, CoordError):
+                holder.outlast_drain()
             raise
 
     def _keep(self, held: Held | None) -> None:

@@ -37,8 +37,11 @@ class Request:
 
 
 class Transport:
-    def __init__(self, settings: Settings, timeout: float, session_ttl: float) -> None:
+    def __init__(
+        self, settings: Settings, timeout: float, session_ttl: float, grace: float
+    ) -> None:
         self.timeout, self.session_ttl = timeout, session_ttl
+        self.grace = grace
         self.root = Scope()
         self.closing_since: float | None = None
         self.member = 0  # index of the endpoint in use

@@ -16,9 +16,9 @@ from collections.abc import (
     Mapping,
     Sequence,
 )
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from . import _client, _config, _watch
 from ._blocks import Blocks
@@ -45,7 +45,7 @@ class _Closing:
 
     async def close(self) -> None:
         """Ends it, as in the blocking client. That goes on if this call is cancelled."""
-        await in_thread(self._blocking.close)
+        await asyncio.wrap_future(in_thread(self._blocking.close))
 
     async def __aenter__(self: _C) -> _C:
         return self
@@ -252,10 +252,18 @@ class Client(_Closing):
         client, scope = self._client._cancellable()
         scope.check()
         client._queued_at = time.monotonic()
+
+        future = None
+        if not waits:  # pools close when the main thread ends, but a loop in another may go on
+            try:
+                future = self._pool.get().submit(call, client)
+            except RuntimeError as error:
+                if "cannot schedule" not in str(error):
+                    scope.cancel()  # no thread could start, but the call is in the pool's queue
+                    raise
+
         try:
-            if waits:
-                return await in_thread(lambda: call(client))
-            return await asyncio.wrap_future(self._pool.get().submit(call, client))
+            return await asyncio.wrap_future(future or in_thread(lambda: call(client)))
         except asyncio.CancelledError:
             scope.cancel()  # also ends a watch or registration that nobody will get
             raise
@@ -296,7 +304,8 @@ class Watch(_Closing):
     """An iterator of changes, for one task. It ends when it, or its client, is closed."""
 
     _blocking: _watch.Watch
-    _poll: asyncio.Future[None] | None = None
+    _filling: Future[None]
+    _poll: asyncio.Future[None] | None = None  # _filling, for the loop
 
     def __aiter__(self) -> Watch:
         return self
@@ -304,7 +313,12 @@ class Watch(_Closing):
     async def __anext__(self) -> Event:
         # The thread only fills the buffer, and outlives a timeout, so no event is lost.
         while not self._blocking._ready():
-            poll = self._poll = self._poll or in_thread(self._blocking._fill)
+            if not self._poll:
+                self._filling = in_thread(self._blocking._fill)
+            if not self._poll or self._poll.get_loop() is not asyncio.get_running_loop():
+                self._poll = asyncio.wrap_future(self._filling)
+
+            poll = self._poll
             await asyncio.wait([poll])
             if self._poll is poll:
                 self._poll = None
@@ -348,6 +362,13 @@ class _Lock:
         self._new_block = new_block
         self._blocks: Blocks[AbstractAsyncContextManager[Grant]] = Blocks()
 
+    if not TYPE_CHECKING:
+
+        def __enter__(self, *_: object) -> None:
+            raise TypeError("a lock of coordkv.aio needs `async with`")
+
+        __exit__ = __enter__
+
     async def __aenter__(self) -> Grant:
         block = self._new_block()
         grant = await block.__aenter__()
@@ -379,6 +400,7 @@ def _on_loop(on_change: OnChange) -> OnChange:
 
 
 def _check_function(function: object) -> None:
-    lazy = inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
-    if lazy or not callable(function):
+    if not callable(function):
+        raise TypeError(f"{function!r} must be a function: pass it without calling it")
+    if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
         raise TypeError(f"{function!r} must be a function without yield")

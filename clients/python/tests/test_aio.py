@@ -1,6 +1,8 @@
 import asyncio
 import inspect
 import unittest
+from contextlib import suppress
+from unittest import mock
 
 import coordkv
 
@@ -81,6 +83,26 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
             await worker
         await self.aio.close()
         self.assertEqual([r.target for r in self.requests("/item")], ["/item/ack?token=1"])
+
+    async def test_dropped_cancellation_is_repeated(self):
+        self.patch(mock.patch("coordkv._bridge.CLEANUP", 0))
+        with self.assertRaises(coordkv.GrantLostError), self.assertLogs("coordkv"):
+            async with self.aio.lock("l") as grant:
+                grant._loss.happen("not_holder", "broken")
+                with suppress(asyncio.CancelledError):
+                    await asyncio.Future()
+                await asyncio.Future()
+
+    async def test_election_outlasts_a_group_of_the_librarys_errors(self):
+        group = type("ExceptionGroup", (Exception,), {})()  # Python 3.9 has none
+        group.exceptions = [coordkv.OutcomeUnknownError("outcome_unknown", "")]
+        lead = mock.AsyncMock(side_effect=[group, None])
+        await self.aio.elect("e", lead)
+        self.assertEqual(lead.await_count, 2)
+
+    async def test_calls_outlast_their_pool(self):
+        self.aio._pool.get().shutdown()  # as when the main thread ends
+        self.assertEqual((await self.aio.get("/a")).etag, "1.0")
 
     async def test_blocking_wait_is_refused_only_on_the_loop(self):
         async with self.aio.lock("l") as grant:

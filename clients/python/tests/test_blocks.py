@@ -1,7 +1,11 @@
 import asyncio
 import gc
+import subprocess
+import sys
+from concurrent import futures
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
+from pathlib import Path
 from unittest import mock
 
 import coordkv
@@ -35,6 +39,36 @@ class BlocksTest(FakeCluster):
                 next(blocks[index], None)
                 held.remove(tokens[index])
             self.assertEqual(self.leases, set())
+
+    def test_stacks_of_two_threads_end_their_own_grants(self):
+        lock, stacks = self.client.lock("l", limit=2), [ExitStack(), ExitStack()]
+        with ThreadPoolExecutor(1) as first, ThreadPoolExecutor(1) as second:
+            first.submit(stacks[0].enter_context, lock).result()
+            second.submit(stacks[1].enter_context, lock).result()
+            first.submit(stacks[0].close).result()
+            self.assertEqual(self.leases, {2})
+            second.submit(stacks[1].close).result()
+
+    def test_future_keeps_its_term_when_the_wait_is_interrupted(self):
+        def wait(_, timeout):
+            if not grants[0].lost:
+                raise SystemExit
+            seen.append((timeout, set(self.leases)))
+
+        grants, seen = [], []
+        with mock.patch.object(futures, "wait", wait), self.assertRaises(SystemExit):
+            self.client.elect("e", lambda grant: grants.append(grant) or futures.Future())
+        self.assertEqual((seen, self.leases), ([(3, {1})], set()))
+
+    def test_grants_end_after_all_exit_handlers(self):
+        program = (
+            "import atexit; atexit.register(print, 'handler'); import coordkv;"
+            "coordkv._closing._release_at_exit = lambda: print('release')"
+        )
+        output = subprocess.check_output(
+            [sys.executable, "-c", program], cwd=Path(__file__).parents[1]
+        )
+        self.assertEqual(output.split(), [b"handler", b"release"])
 
     def test_abandoned_generator_releases(self):
         lock = self.client.lock("l")
@@ -82,6 +116,11 @@ class BlocksTest(FakeCluster):
             self.failures["/v1/queues/q/receive"] = iter([unreachable("reset", sent=True)])
             self.assertRaises(coordkv.CoordError, self.client.work, "q", print)
             self.assertEqual(len(self.requests("/v1/queues/q/items/1/release?token=7")), releases)
+
+    def test_finished_run_that_expires_before_its_record_succeeds(self):
+        self.failures["/item/release"] = iter([coordkv.CoordError("session_expired", "")])
+        with self.assertLogs("coordkv"):
+            self.assertTrue(self.client.once("j", lambda run: None, every=1))
 
     def test_lock_in_an_event_loop_warns_once(self):
         async def main():

@@ -47,6 +47,9 @@ class SettingsTest(FakeCluster):
             with self.subTest(name, value=value), self.assertRaisesRegex(ValueError, name):
                 calls[name](value)
 
+    def test_text_is_no_flag(self):
+        self.assertRaisesRegex(TypeError, "shared", self.client.lock, "l", shared="false")
+
 
 class CallsTest(FakeCluster):
     def test_paths_and_names_are_escaped(self):

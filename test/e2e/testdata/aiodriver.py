@@ -1,6 +1,7 @@
 """Makes the calls of the scenarios with coordkv.aio."""
 
 import asyncio
+import contextlib
 import inspect
 import threading
 
@@ -28,7 +29,10 @@ async def block(call, grant):
         failure = await ending.get()
     except asyncio.CancelledError:
         cancelled.set()
-        failure = await ending.get()
+        failure = None
+        while failure is None:
+            with contextlib.suppress(asyncio.CancelledError):  # the library repeats it
+                failure = await ending.get()
         if failure == "":
             raise
     protocol.fail(failure)
