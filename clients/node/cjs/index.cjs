@@ -88,7 +88,7 @@ function ignoring(...codes) {
 __name(ignoring, "ignoring");
 function hasOwnCause({ cause }) {
   if (cause instanceof CoordError) return cause.code !== "closed";
-  return Boolean(cause) && !/abort|cancel/i.test(String(Object(cause).name));
+  return Boolean(cause) && !/^(Abort|Cancel|Cancell?ed)Error$/.test(String(Object(cause).name));
 }
 __name(hasOwnCause, "hasOwnCause");
 
@@ -1177,9 +1177,9 @@ async function runOnce(holder, job) {
       await holder.report({ method: "POST", target }, () => held.valid);
     } catch (failure) {
       const error = ours(failure);
-      const expired = error.code !== "not_holder" && ENDED.includes(error.code);
-      if (!failed && error.code === "not_holder") throw held.lose(error.code, error.message);
-      if (!failed && !expired && !temporary.has(error)) throw error;
+      const ended = ENDED.includes(error.code);
+      if (!failed && ended && held.valid) throw held.lose(error.code, error.message);
+      if (!failed && !ended && !temporary.has(error)) throw error;
       holder.warn(`${held.what} may run again, because its end wasn't confirmed: ${error.message}`);
     }
     if (failed) throw outcome.error;

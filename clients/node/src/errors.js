@@ -54,5 +54,5 @@ export function ignoring(...codes) {
  */
 export function hasOwnCause({ cause }) {
   if (cause instanceof CoordError) return cause.code !== "closed";
-  return Boolean(cause) && !/abort|cancel/i.test(String(Object(cause).name));
+  return Boolean(cause) && !/^(Abort|Cancel|Cancell?ed)Error$/.test(String(Object(cause).name));
 }

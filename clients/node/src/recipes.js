@@ -91,9 +91,9 @@ export async function runOnce(holder, job) {
       await holder.report({ method: "POST", target }, () => held.valid);
     } catch (failure) {
       const error = ours(failure);
-      const expired = error.code !== "not_holder" && ENDED.includes(error.code);
-      if (!failed && error.code === "not_holder") throw held.lose(error.code, error.message);
-      if (!failed && !expired && !temporary.has(error)) throw error;
+      const ended = ENDED.includes(error.code); // by force, if the run is still valid
+      if (!failed && ended && held.valid) throw held.lose(error.code, error.message);
+      if (!failed && !ended && !temporary.has(error)) throw error;
       holder.warn(`${held.what} may run again, because its end wasn't confirmed: ${error.message}`);
     }
 

@@ -151,7 +151,7 @@ test("a stop hides only the errors that echo its signal", async () => {
   };
 
   await stopWith({ name: "CanceledError" });
-  await rejects(stopWith(new Error("disk full")), { message: "disk full" });
+  await rejects(stopWith({ name: "OrderCancelled" }), { name: "OrderCancelled" });
 });
 
 test("a signal need not be the `this` of its listeners", async () => {
@@ -179,6 +179,9 @@ test("a release outlasts an outage that has used up the time of the call", async
 
 test("a finished run that expires before its record succeeds", async () => {
   const expired = { code: "session_expired", outcome: "decided" };
-  const { client } = fake((route) => (route === "POST /end" ? expired : null));
+  const { client } = fake((route) => {
+    if (route === "POST /end") return sleep(20_000).then(() => expired);
+    return route === "PUT /renew" ? SILENCE : null;
+  });
   equal(await client.once("a", nothing, { everyMs: 1 }), true);
 });

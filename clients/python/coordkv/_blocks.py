@@ -30,10 +30,13 @@ class _Place:
         generators = inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
         while frame and not frame.f_code.co_flags & generators:
             frame = frame.f_back
-        self.generator = frame  # which doesn't keep an abandoned generator alive
+
+        # An id can be reused, but before 3.11 a frame would keep an abandoned generator alive.
+        weak = frame and (id(frame), frame.f_code)
+        self.generator = frame if sys.version_info >= (3, 11) else weak
 
     def likeness(self, other: _Place) -> tuple[bool, bool, bool]:
-        generator, runner = self.generator is other.generator, self.runner == other.runner
+        generator, runner = self.generator == other.generator, self.runner == other.runner
         return generator and self.generator is not None, runner, generator and runner
 
 

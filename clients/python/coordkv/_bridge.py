@@ -105,10 +105,11 @@ class Block:
         if not self._task:
             return
 
-        lease = self.held._scope
-        assert isinstance(lease, GrantLease)
-        delay = max(CLEANUP * lease.time_to_stop(), CANCEL_EVERY)
-        self._timer = self._task.get_loop().call_later(delay, self._insist, True)
+        if self._task.done():
+            text = "coord: can't cancel the work under %s: the task that acquired it has ended"
+            log.warning(text, self.held._what)
+
+        self._plan_insisting()
         if self.told:
             return
 
@@ -118,6 +119,14 @@ class Block:
         first._cancels += self._task.cancel()
         for block in blocks[blocks.index(first) :]:
             block.told = True
+
+    def _plan_insisting(self) -> None:
+        lease, loop = self.held._scope, asyncio.get_running_loop()
+        assert isinstance(lease, GrantLease)
+        if (limit := lease.time_to_stop()) is None:
+            self._timer = loop.call_later(CANCEL_EVERY, self._plan_insisting)
+        else:
+            self._timer = loop.call_later(max(CLEANUP * limit, CANCEL_EVERY), self._insist, True)
 
     def _insist(self, first: bool) -> None:
         if self._task and self._task.cancel():

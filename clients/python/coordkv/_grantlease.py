@@ -94,9 +94,11 @@ class GrantLease(Lease):
             if self.idle.is_set():
                 self.renewals.cancel()
 
-    def time_to_stop(self) -> float:
-        """Returns the seconds from a block's signal until its grant may pass on."""
-        return self.transport.grace if self.cancelled.is_set() else (1 - VALID) * self.ttl
+    def time_to_stop(self) -> float | None:
+        """Returns the seconds until the grant may pass on, or None if it awaits its block."""
+        if self.transport.root.cancelled.is_set():
+            return self.transport.grace
+        return None if self.held and self.held._loss.renewable() else (1 - VALID) * self.ttl
 
     def _renew(self, held: Held, patience: float) -> float:
         """Returns the new deadline. A plain keep-alive wouldn't notice a broken lock."""

@@ -59,7 +59,9 @@ def _await(holder: Holder[H], future: futures.Future[object]) -> None:
     try:
         while not (future.done() or holder.lease.renewals.cancelled.is_set()):
             futures.wait([future], 0.1)
-    except BaseException:  # a signal handler has interrupted the wait, but not the work
+    except BaseException as error:  # a signal handler has interrupted the wait, but not the work
+        if not _is_orderly(error):
+            holder.lease.parting = None  # the attempt counts
         holder.lease.cancel()
         futures.wait([future], holder.transport.grace)
         raise
@@ -150,7 +152,7 @@ def _record(holder: Holder[Run], run: Run) -> None:
     try:
         holder.report(run, Request("POST", url(run._response["release"], status="ok")))
     except CoordError as error:
-        if error.code == "not_holder":
+        if error.code in ENDED and not run.lost.is_set():  # by force, since it is still valid
             run._loss.happen(error.code, error.args[1])
             run.check()
         if not (error._temporary or error.code in ENDED):

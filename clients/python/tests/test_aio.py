@@ -62,6 +62,7 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
                 await asyncio.Future()
 
     async def test_cancelling_all_tasks_spares_the_cleanup_of_a_job(self):
+        self.patch(mock.patch.multiple("coordkv._bridge", CLEANUP=0, CANCEL_EVERY=0))
         others = asyncio.all_tasks()
         worker = asyncio.create_task(self.aio.work("q", self.wait_and_clean_up))
         await self.working.wait()

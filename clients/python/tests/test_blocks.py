@@ -60,6 +60,11 @@ class BlocksTest(FakeCluster):
             self.client.elect("e", lambda grant: grants.append(grant) or futures.Future())
         self.assertEqual((seen, self.leases), ([(3, {1})], set()))
 
+    def test_failure_during_the_wait_for_a_future_counts(self):
+        with mock.patch.object(futures, "wait", side_effect=[SystemExit(1), None]):
+            self.assertRaises(SystemExit, self.client.work, "q", lambda item: futures.Future())
+        self.assertEqual(self.requests("/item"), [])
+
     def test_grants_end_after_all_exit_handlers(self):
         program = (
             "import atexit; atexit.register(print, 'handler'); import coordkv;"
@@ -72,7 +77,15 @@ class BlocksTest(FakeCluster):
 
     def test_abandoned_generator_releases(self):
         lock = self.client.lock("l")
-        next(with_statement(lock))
+
+        def rows(owner):
+            with lock:
+                yield
+
+        cycle = []
+        cycle.append(rows(cycle))
+        next(cycle[0])
+        del cycle
         gc.collect()
         self.assertEqual(self.leases, set())
 
@@ -118,9 +131,13 @@ class BlocksTest(FakeCluster):
             self.assertEqual(len(self.requests("/v1/queues/q/items/1/release?token=7")), releases)
 
     def test_finished_run_that_expires_before_its_record_succeeds(self):
-        self.failures["/item/release"] = iter([coordkv.CoordError("session_expired", "")])
+        def expire():
+            runs[0]._loss.deadline = 0
+            yield coordkv.CoordError("session_expired", "")
+
+        runs, self.failures["/item/release"] = [], expire()
         with self.assertLogs("coordkv"):
-            self.assertTrue(self.client.once("j", lambda run: None, every=1))
+            self.assertTrue(self.client.once("j", runs.append, every=1))
 
     def test_lock_in_an_event_loop_warns_once(self):
         async def main():

@@ -29,10 +29,10 @@ async def block(call, grant):
         failure = await ending.get()
     except asyncio.CancelledError:
         cancelled.set()
-        failure = None
-        while failure is None:
+        while True:
             with contextlib.suppress(asyncio.CancelledError):  # the library repeats it
                 failure = await ending.get()
+                break
         if failure == "":
             raise
     protocol.fail(failure)

@@ -1,6 +1,7 @@
 """The row of asyncio in the table of holders; see holderslibraries_test.go."""
 
 import asyncio
+import contextlib
 import os
 import signal
 import sys
@@ -29,7 +30,10 @@ async def hold(finished, pipe, kind, name):
             os.write(pipe, b"told\n")
             raise
         finally:
-            await asyncio.sleep(float(sys.argv[1]))
+            cleanup = asyncio.create_task(asyncio.sleep(float(sys.argv[1])))
+            while not cleanup.done():  # on a busy machine, the library may cancel again
+                with contextlib.suppress(asyncio.CancelledError):
+                    await asyncio.shield(cleanup)
             os.write(pipe, b"stopped\n")
 
     try:
