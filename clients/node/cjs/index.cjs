@@ -143,6 +143,8 @@ var Held = class {
   fence = "";
   attempted = false;
   // a block has begun, and wasn't interrupted by a stop
+  expired = false;
+  // the clock has ended it, and not a response
   #lost = false;
   #controller = new AbortController();
   #deadline = Infinity;
@@ -210,6 +212,7 @@ var Held = class {
     this.#controller.abort(new GrantLostError(code, detail, hint));
   }
   #expire() {
+    this.expired ||= !this.#lost;
     this.lose("session_expired", "the cluster hasn't confirmed it in time");
   }
 };
@@ -1178,7 +1181,8 @@ async function runOnce(holder, job) {
     } catch (failure) {
       const error = ours(failure);
       const ended = ENDED.includes(error.code);
-      if (!failed && ended && held.valid) throw held.lose(error.code, error.message);
+      const byForce = ended && (held.valid || !held.expired);
+      if (!failed && byForce) throw held.lose(error.code, error.message);
       if (!failed && !ended && !temporary.has(error)) throw error;
       holder.warn(`${held.what} may run again, because its end wasn't confirmed: ${error.message}`);
     }

@@ -8,6 +8,7 @@ export const fences = new WeakMap();
 export class Held {
   fence = "";
   attempted = false; // a block has begun, and wasn't interrupted by a stop
+  expired = false; // the clock has ended it, and not a response
   #lost = false;
   #controller = new AbortController();
   #deadline = Infinity;
@@ -88,6 +89,7 @@ export class Held {
   }
 
   #expire() {
+    this.expired ||= !this.#lost;
     this.lose("session_expired", "the cluster hasn't confirmed it in time");
   }
 }

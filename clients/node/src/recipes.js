@@ -91,8 +91,9 @@ export async function runOnce(holder, job) {
       await holder.report({ method: "POST", target }, () => held.valid);
     } catch (failure) {
       const error = ours(failure);
-      const ended = ENDED.includes(error.code); // by force, if the run is still valid
-      if (!failed && ended && held.valid) throw held.lose(error.code, error.message);
+      const ended = ENDED.includes(error.code);
+      const byForce = ended && (held.valid || !held.expired);
+      if (!failed && byForce) throw held.lose(error.code, error.message);
       if (!failed && !ended && !temporary.has(error)) throw error;
       holder.warn(`${held.what} may run again, because its end wasn't confirmed: ${error.message}`);
     }

@@ -31,12 +31,13 @@ class _Place:
         while frame and not frame.f_code.co_flags & generators:
             frame = frame.f_back
 
-        # An id can be reused, but before 3.11 a frame would keep an abandoned generator alive.
-        weak = frame and (id(frame), frame.f_code)
-        self.generator = frame if sys.version_info >= (3, 11) else weak
+        self.generator: object = frame
+        if frame and sys.version_info < (3, 11):
+            # There, a frame would keep an abandoned generator alive, and its id is soon reused.
+            self.generator = frame.f_locals.setdefault("<coordkv>", object())
 
     def likeness(self, other: _Place) -> tuple[bool, bool, bool]:
-        generator, runner = self.generator == other.generator, self.runner == other.runner
+        generator, runner = self.generator is other.generator, self.runner == other.runner
         return generator and self.generator is not None, runner, generator and runner
 
 

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import math
 import threading
 import time
 import weakref
 from collections.abc import Callable
 from concurrent import futures
 from contextlib import suppress
+from contextvars import ContextVar
 from typing import Any, Generic, TypeVar
 
 from ._client import Client
@@ -79,6 +81,7 @@ class Block:
 
     _of_task: weakref.WeakKeyDictionary[asyncio.Task[Any], list[Block]]
     _of_task = weakref.WeakKeyDictionary()  # outermost first
+    _entered: ContextVar[tuple[Block, ...]] = ContextVar("blocks", default=())  # also by parents
 
     def __init__(self, held: Held) -> None:
         self.held = held
@@ -88,6 +91,8 @@ class Block:
         self._task: asyncio.Task[Any] | None = None
         self._cancels = 0
         self._timer: asyncio.TimerHandle | None = None
+        self._insist_at = math.inf
+        self._around: tuple[Block, ...] = ()
         self.owns_task = False
 
     def __enter__(self) -> None:
@@ -99,6 +104,8 @@ class Block:
         self._task = task
         self._cancels_before = getattr(task, "cancelling", int)()  # counted since Python 3.11
         self._of_task.setdefault(task, []).append(self)
+        self._around = tuple(block for block in self._entered.get() if block._task)
+        self._entered.set((*self._around, self))
 
     def signal(self) -> None:
         """Cancels the task once, for the outermost of its lost blocks."""
@@ -123,10 +130,15 @@ class Block:
     def _plan_insisting(self) -> None:
         lease, loop = self.held._scope, asyncio.get_running_loop()
         assert isinstance(lease, GrantLease)
-        if (limit := lease.time_to_stop()) is None:
+
+        # A loss may follow a close. And a TaskGroup passes on only the first cancellation, so a
+        # worker in it must mind the limits of the blocks around it.
+        limits = [block._insist_at for block in (*self._around, self) if block._task]
+        self._insist_at = min(loop.time() + CLEANUP * lease.time_to_stop(), *limits)
+        if loop.time() + CANCEL_EVERY < self._insist_at:
             self._timer = loop.call_later(CANCEL_EVERY, self._plan_insisting)
         else:
-            self._timer = loop.call_later(max(CLEANUP * limit, CANCEL_EVERY), self._insist, True)
+            self._timer = loop.call_later(CANCEL_EVERY, self._insist, True)
 
     def _insist(self, first: bool) -> None:
         if self._task and self._task.cancel():
@@ -139,6 +151,7 @@ class Block:
         task, self._task = self._task, None
         assert task
         self._of_task[task].remove(self)
+        self._around = ()
         if self._timer:
             self._timer.cancel()
 

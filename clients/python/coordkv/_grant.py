@@ -10,6 +10,8 @@ from ._errors import GrantLostError
 from ._scope import Scope
 from ._values import Json, decode_data
 
+EXPIRED = ("session_expired", "the cluster hasn't confirmed it in time")
+
 
 class Loss(threading.Event):
     """An event that reads the clock itself: after a pause, the work may run before any timer."""
@@ -37,7 +39,7 @@ class Loss(threading.Event):
         if time.monotonic() >= self.deadline:
             # A child's copy isn't renewed. If it just stopped, its parent would report success.
             self._scope.check_process()
-            self.happen("session_expired", "the cluster hasn't confirmed it in time")
+            self.happen(*EXPIRED)
         return super().is_set()
 
     __bool__ = is_set  # or `if grant.lost` would always be true

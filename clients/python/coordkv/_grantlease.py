@@ -94,11 +94,11 @@ class GrantLease(Lease):
             if self.idle.is_set():
                 self.renewals.cancel()
 
-    def time_to_stop(self) -> float | None:
-        """Returns the seconds until the grant may pass on, or None if it awaits its block."""
-        if self.transport.root.cancelled.is_set():
-            return self.transport.grace
-        return None if self.held and self.held._loss.renewable() else (1 - VALID) * self.ttl
+    def time_to_stop(self) -> float:
+        """Returns the seconds until the grant may pass on, although its block still runs."""
+        grace = self.transport.grace if self.transport.root.cancelled.is_set() else math.inf
+        lost = self.held and not self.held._loss.renewable()
+        return min(grace, (1 - VALID) * self.ttl if lost else math.inf)
 
     def _renew(self, held: Held, patience: float) -> float:
         """Returns the new deadline. A plain keep-alive wouldn't notice a broken lock."""

@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 
 from ._blocks import Blocks
 from ._errors import CoordError, GrantLostError, log
-from ._grant import Grant, Held, Item, Run
+from ._grant import EXPIRED, Grant, Held, Item, Run
 from ._grantlease import H
 from ._holder import Holder, NotDue
 from ._lease import ENDED
@@ -60,7 +60,7 @@ def _await(holder: Holder[H], future: futures.Future[object]) -> None:
         while not (future.done() or holder.lease.renewals.cancelled.is_set()):
             futures.wait([future], 0.1)
     except BaseException as error:  # a signal handler has interrupted the wait, but not the work
-        if not _is_orderly(error):
+        if not (_is_orderly(error) or holder.lease.cancelled.is_set()):
             holder.lease.parting = None  # the attempt counts
         holder.lease.cancel()
         futures.wait([future], holder.transport.grace)
@@ -152,7 +152,8 @@ def _record(holder: Holder[Run], run: Run) -> None:
     try:
         holder.report(run, Request("POST", url(run._response["release"], status="ok")))
     except CoordError as error:
-        if error.code in ENDED and not run.lost.is_set():  # by force, since it is still valid
+        expired = run.lost.is_set() and run._loss.cause == EXPIRED
+        if error.code in ENDED and not expired:  # so by force
             run._loss.happen(error.code, error.args[1])
             run.check()
         if not (error._temporary or error.code in ENDED):

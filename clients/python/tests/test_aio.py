@@ -62,7 +62,7 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
                 await asyncio.Future()
 
     async def test_cancelling_all_tasks_spares_the_cleanup_of_a_job(self):
-        self.patch(mock.patch.multiple("coordkv._bridge", CLEANUP=0, CANCEL_EVERY=0))
+        self.patch(mock.patch.multiple("coordkv._bridge", CLEANUP=1e-9, CANCEL_EVERY=0))
         others = asyncio.all_tasks()
         worker = asyncio.create_task(self.aio.work("q", self.wait_and_clean_up))
         await self.working.wait()
@@ -86,13 +86,32 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
         self.assertEqual([r.target for r in self.requests("/item")], ["/item/ack?token=1"])
 
     async def test_dropped_cancellation_is_repeated(self):
-        self.patch(mock.patch("coordkv._bridge.CLEANUP", 0))
+        self.patch(mock.patch("coordkv._bridge.CLEANUP", 1e-9))
         with self.assertRaises(coordkv.GrantLostError), self.assertLogs("coordkv"):
             async with self.aio.lock("l") as grant:
                 grant._loss.happen("not_holder", "broken")
                 with suppress(asyncio.CancelledError):
                     await asyncio.Future()
                 await asyncio.Future()
+
+    async def test_job_is_cancelled_again_for_a_lost_lock_around_it(self):
+        async def job(_):
+            grant._loss.happen("not_holder", "broken")
+            with suppress(asyncio.CancelledError):
+                await asyncio.Future()
+            await asyncio.Future()
+
+        self.patch(mock.patch("coordkv._bridge.CLEANUP", 1e-9))
+        with self.assertRaises(coordkv.GrantLostError):
+            async with self.aio.lock("l") as grant:
+                worker = asyncio.create_task(self.aio.work("q", job))
+                with suppress(asyncio.CancelledError):
+                    await asyncio.Future()
+
+                worker.cancel()  # only once, as a TaskGroup does
+                while not worker.done():
+                    with suppress(asyncio.CancelledError):
+                        await asyncio.wait([worker])
 
     async def test_election_outlasts_a_group_of_the_librarys_errors(self):
         group = type("ExceptionGroup", (Exception,), {})()  # Python 3.9 has none

@@ -41,11 +41,14 @@ class BlocksTest(FakeCluster):
             self.assertEqual(self.leases, set())
 
     def test_stacks_of_two_threads_end_their_own_grants(self):
+        def hooks(*calls):  # each call has a new generator, perhaps at the same address
+            return tuple(call() for call in calls)
+
         lock, stacks = self.client.lock("l", limit=2), [ExitStack(), ExitStack()]
         with ThreadPoolExecutor(1) as first, ThreadPoolExecutor(1) as second:
             first.submit(stacks[0].enter_context, lock).result()
-            second.submit(stacks[1].enter_context, lock).result()
-            first.submit(stacks[0].close).result()
+            second.submit(hooks, lambda: stacks[1].enter_context(lock)).result()
+            first.submit(hooks, stacks[0].close).result()
             self.assertEqual(self.leases, {2})
             second.submit(stacks[1].close).result()
 
