@@ -85,6 +85,7 @@ class Block:
 
     def __init__(self, held: Held) -> None:
         self.held = held
+        self.wake = held._loss.wake = threading.Event()
         self.ended = False
         self.error: BaseException | None = None
         self.told = False  # some cancellation is unwinding it, and another would cut its cleanup
@@ -174,7 +175,7 @@ class Block:
     def end(self, error: BaseException | None = None) -> None:
         """Lets the recipe go on."""
         self.error, self.ended = error, True
-        self.held._loss.wake.set()
+        self.wake.set()
 
 
 class Recipe(Generic[T]):
@@ -205,8 +206,8 @@ class Recipe(Generic[T]):
             if not signalled and loss.is_set():
                 signalled = True
                 self._post(block.signal)
-            loss.wake.wait(1 if signalled else min(1, loss.deadline - time.monotonic()))
-            loss.wake.clear()
+            block.wake.wait(1 if signalled else min(1, loss.deadline - time.monotonic()))
+            block.wake.clear()
 
         if block.error:
             raise block.error
@@ -257,7 +258,7 @@ class Recipe(Generic[T]):
         self._scope.cancel()
         self._left = True
         if self._block:
-            self._block.held._loss.wake.set()
+            self._block.wake.set()
 
         self.ended.add_done_callback(lambda ended: _log_unseen(ended.exception(), error))
         if not (self.ended.done() or isinstance(error, GeneratorExit)):

@@ -19,17 +19,18 @@ class Loss(threading.Event):
     deadline = math.inf
     cause = ("", "")
     loop_thread = 0  # of the event loop that runs the block
+    wake: threading.Event | None = None  # is set too, for a thread that waits for more
 
     def __init__(self, scope: Scope) -> None:
         super().__init__()
         self._scope = scope
-        self.wake = threading.Event()  # is set too, for a thread that also waits for something else
 
     def happen(self, code: str, detail: str) -> None:
         if not super().is_set():
             self.cause = (code, detail)
             self.set()
-            self.wake.set()
+            if self.wake:
+                self.wake.set()
 
     def renewable(self) -> bool:
         """A grant that was only told to stop is still held."""

@@ -38,29 +38,31 @@ class GrantLease(Lease):
     _waiting: tuple[int, float] | None = None  # the member that has the request, and since when
     _claimed_at: float | None = None  # when a request for an item was sent that has no response
 
-    def __init__(self, transport: Transport, parent: Scope, end: float) -> None:
+    def __init__(self, transport: Transport, parent: Scope, kind: type[Held], end: float) -> None:
         self.renewals = Scope()
-        self._asking = Scope()
-        self._answered = threading.Event()
+        self._asking = Scope() if kind is Item else self.renewals
+        self._answered = threading.Event() if kind is Item else None
         super().__init__(transport, parent, transport.session_ttl, end)
         self.start(self._tend)
 
-    def ask(self, kind: type[Held], request: Request, patience: float) -> Json | None:
+    def ask(self, request: Request, patience: float) -> Json | None:
         """Requests a grant. It returns None if the wait is over."""
         with self.mutex:
             self.check()
             member, self._sent = self._waiting = (self.transport.member, time.monotonic())
-            self._claimed_at = self._sent if kind is Item else None
-            self._answered.clear()
+            if self._answered:
+                self._claimed_at = self._sent
+                self._answered.clear()
 
         try:
             request = replace(request, headers=self.headers)
             response: Json | None = self.transport.send(self._asking, request, patience, member)
-            if response and kind is Item:  # closing the lease alone would cost it an attempt
+            if response and self._claimed_at:  # closing the lease alone would cost it an attempt
                 self.parting = Request("POST", response["release"])
             self._waiting = self._claimed_at = None
         finally:
-            self._answered.set()
+            if self._answered:
+                self._answered.set()
 
         if not response:
             self.cancelled.wait(self._sent + 1 - time.monotonic())  # if the poll has ended early
@@ -85,6 +87,10 @@ class GrantLease(Lease):
             self.idle.set()
             if self.cancelled.is_set():
                 self.renewals.cancel()
+
+    def end(self) -> None:
+        self.idle.set()
+        self.cancel()
 
     def cancel(self) -> None:
         with self.mutex:
@@ -137,11 +143,11 @@ class GrantLease(Lease):
                     held._loss.happen(error.code, error.args[1])
                     held._loss.deadline = -math.inf
 
-        self.cancel()
-        self.leave()
-        if claimed_at := self._claimed_at:
-            self._answered.wait(claimed_at + LINGER - time.monotonic())
-        self._asking.cancel()
+        if not self.renewals.cancelled.is_set():  # a release was interrupted
+            self.end()
+        if self._answered:
+            self._answered.wait((self._claimed_at or -math.inf) + LINGER - time.monotonic())
+            self._asking.cancel()
 
     def _before_release(self, end: float) -> None:
         if self._claimed_at:

@@ -88,7 +88,7 @@ class Holder(Scope, Generic[H]):
     def _attempt(self, wait_until: float, end: float, patience: float) -> H | None:
         if not self._leased:
             calls_end = min(end, time.monotonic() + self.transport.timeout)
-            self.lease = GrantLease(self.transport, self, calls_end)
+            self.lease = GrantLease(self.transport, self, self._kind, calls_end)
             self._leased = True
             for lease in self._earlier:  # or our own old grant would be in the way
                 if time.monotonic() < calls_end:
@@ -113,7 +113,7 @@ class Holder(Scope, Generic[H]):
 
     def _ask(self, request: Request, patience: float) -> Json | None:
         try:
-            return self.lease.ask(self._kind, request, patience)
+            return self.lease.ask(request, patience)
         except CoordError as error:
             self._in_doubt = self._in_doubt or error._outcome == "unknown"
             raise
@@ -169,6 +169,5 @@ class Holder(Scope, Generic[H]):
 
         self.lease.wanted = self._leased = False
         self._earlier = [old for old in self._earlier if not old.released][-8:] + [self.lease]
-        self.lease.cancel()
-        self.lease.leave()
+        self.lease.end()
         self.lease.join(end)

@@ -72,7 +72,9 @@ class Lease(Scope):
         """Sends what must arrive while the lease exists."""
 
     def _call(self, request: Request, end: float) -> Any:
-        return self.transport.call(Scope(), replace(request, headers=self.headers), end)
+        return self.transport.call(
+            self.transport.lasting, replace(request, headers=self.headers), end
+        )
 
     def join(self, end: float = math.inf) -> None:
         if self._thread:  # there is always a limit, because a signal handler may block that thread

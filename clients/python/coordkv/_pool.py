@@ -45,7 +45,7 @@ class Pool:
 
     def close_idle(self, age: float = MAX_IDLE) -> None:
         with suppress(IndexError):
-            while time.monotonic() - self._idle[0][1] >= age:
+            while self._idle and time.monotonic() - self._idle[0][1] >= age:
                 self._idle.popleft()[0].close()
 
     def _reuse(self) -> HTTPConnection | None:

@@ -55,7 +55,7 @@ class Scope:
 
         with self.mutex:
             self.cancelled.set()
-            for child in list(self._children):
+            for child in list(self._children or ()):
                 child.cancel()
 
         for each in self.sockets.copy():

@@ -43,6 +43,7 @@ class Transport:
         self.timeout, self.session_ttl = timeout, session_ttl
         self.grace = grace
         self.root = Scope()
+        self.lasting = Scope()  # never cancelled: for releases, and writes whose outcome matters
         self.closing_since: float | None = None
         self.member = 0  # index of the endpoint in use
         self.reached = False  # some member has responded, so the settings are right
@@ -86,7 +87,6 @@ class Transport:
 
     def send(self, scope: Scope, request: Request, patience: float, member: int = -1) -> Any:
         """Makes one attempt. After a temporary failure, the next member is used."""
-        self.root.check_process()
         scope.check()
         member = self.member if member < 0 else member
         authorization = self._settings.authorization

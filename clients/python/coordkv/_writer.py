@@ -15,7 +15,6 @@ from typing import Any
 
 from ._errors import CoordError, unreachable
 from ._lease import Lease
-from ._scope import Scope
 from ._transport import Request, Transport
 
 LEASE_SECONDS = 60
@@ -61,7 +60,6 @@ class KeyLease(Lease):
 class Writer:
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
-        self._scope = Scope()  # never cancelled: that would make the outcome of a write unknown
         self._mutex = threading.Lock()
         self._lease: KeyLease | None = None
         self._no_lease_until = 0.0
@@ -73,7 +71,7 @@ class Writer:
             headers = {**request.headers, **(lease.headers if lease else {})}
             headers["idempotency-key"] = uuid.uuid4().hex
             keyed = replace(request, headers=headers)
-            return self._transport.call(self._scope, keyed, end)
+            return self._transport.call(self._transport.lasting, keyed, end)
         except CoordError as error:
             # No attempt is in doubt here. In a replaced cluster, the lease's secret is wrong.
             ended = error.code in ("session_expired", "no_session", "unauthenticated")
