@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import sys
 import threading
-from types import FrameType
+from types import CodeType, FrameType
 from typing import Generic, TypeVar
 
 T = TypeVar("T")
@@ -20,6 +20,11 @@ def running_task() -> object:
         return None
 
 
+def _can_carry_block(code: CodeType) -> bool:
+    generator = code.co_flags & (inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR)
+    return bool(generator) and code.co_name != "<genexpr>"  # which can't have a `with` statement
+
+
 class _Place:
     """Where the caller runs: in which thread and task, and in which innermost generator."""
 
@@ -27,17 +32,16 @@ class _Place:
         self.runner = (threading.get_ident(), running_task())
 
         frame: FrameType | None = sys._getframe(1)
-        generators = inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
-        while frame and not frame.f_code.co_flags & generators:
+        while frame and not _can_carry_block(frame.f_code):
             frame = frame.f_back
 
-        self.generator: object = frame
-        if frame and sys.version_info < (3, 11):
-            # There, a frame would keep an abandoned generator alive, and its id is soon reused.
-            self.generator = frame.f_locals.setdefault("<coordkv>", object())
+        # An id can be reused, which matters only for blocks that are ended by hand. But before
+        # 3.11, a frame or a look at its variables would keep an abandoned generator alive.
+        weak = frame and (id(frame), frame.f_code)
+        self.generator = frame if sys.version_info >= (3, 11) else weak
 
     def likeness(self, other: _Place) -> tuple[bool, bool, bool]:
-        generator, runner = self.generator is other.generator, self.runner == other.runner
+        generator, runner = self.generator == other.generator, self.runner == other.runner
         return generator and self.generator is not None, runner, generator and runner
 
 

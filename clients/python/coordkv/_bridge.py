@@ -54,7 +54,8 @@ async def call_to_its_end(function: Callable[[T], object], argument: T) -> None:
 
 
 async def _outlast(future: futures.Future[T]) -> T:
-    await _Until(asyncio.wrap_future(future), future.cancel)
+    """This never cancels the future, which could then be done before its work has stopped."""
+    await _Until(asyncio.wrap_future(future), lambda: None)
     return future.result()
 
 

@@ -34,7 +34,7 @@ class GrantLease(Lease):
 
     held: Held | None = None
     parting: Request | None = None  # to be sent before the lease is closed
-    wanted = True  # ends the renewals too; unlike a call, no exception can interrupt an assignment
+    wanted = True  # False ends the renewals, even if an exception interrupts the call of `end`
     _waiting: tuple[int, float] | None = None  # the member that has the request, and since when
     _claimed_at: float | None = None  # when a request for an item was sent that has no response
 

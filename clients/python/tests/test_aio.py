@@ -1,6 +1,7 @@
 import asyncio
 import inspect
 import unittest
+from concurrent import futures
 from contextlib import suppress
 from unittest import mock
 
@@ -74,6 +75,19 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
         await self.aio.close()
         self.assertEqual(self.held_in_cleanup, {1})
         self.assertEqual([r.target for r in self.requests("/item")], ["/item/release"])
+
+    async def test_returned_future_keeps_its_term_after_a_cancellation(self):
+        future = futures.Future()  # that of run_coroutine_threadsafe is pending while its work runs
+        leader = asyncio.create_task(self.aio.elect("e", lambda _: self.working.set() or future))
+        await self.working.wait()
+        leader.cancel()
+        for _ in range(20):
+            await asyncio.to_thread(int)
+        self.assertEqual((future.done(), leader.done(), self.leases), (False, False, {1}))
+
+        future.set_result(None)
+        with self.assertRaises(asyncio.CancelledError):
+            await leader
 
     async def test_job_that_has_just_finished_is_acknowledged(self):
         async def job(_):

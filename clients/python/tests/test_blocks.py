@@ -78,6 +78,16 @@ class BlocksTest(FakeCluster):
         )
         self.assertEqual(output.split(), [b"handler", b"release"])
 
+    def test_lock_keeps_no_variable_of_its_generator_alive(self):
+        def outer():
+            rows = with_statement(self.client.lock("a"))
+            next(rows)
+            with self.client.lock("b"):
+                del rows
+                yield set(self.leases)
+
+        self.assertEqual(list(outer()), [{2}])
+
     def test_abandoned_generator_releases(self):
         lock = self.client.lock("l")
 
