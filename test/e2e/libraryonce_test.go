@@ -63,7 +63,7 @@ func libraryOnceLostResponses(s *stage) {
 	var refused atomic.Bool
 	relay.refuse(func(r *http.Request) int {
 		if r.Method == http.MethodDelete && !refused.Swap(true) {
-			return http.StatusNotFound
+			return http.StatusBadRequest
 		}
 		return 0
 	})

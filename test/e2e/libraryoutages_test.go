@@ -69,8 +69,8 @@ func libraryLeftOverInstance(s *stage) {
 	s.awaitList("/v1/services"+s.dir, "instances", 1)
 }
 
-// strandLease makes the relay act like a proxy that has lost its route, until the client has failed
-// to close a lease. The result then has the id. With 404, the client gives up at once, so it needs
+// strandLease makes the relay act like a proxy that refuses everything, until the client has failed
+// to close a lease. The result then has the id. With 400, the client gives up at once, so it needs
 // no short ttl or timeout.
 func strandLease(r *relay) *atomic.Value {
 	lease := new(atomic.Value)
@@ -79,7 +79,7 @@ func strandLease(r *relay) *atomic.Value {
 			lease.Store(id)
 			r.reopen()
 		}
-		return http.StatusNotFound
+		return http.StatusBadRequest
 	})
 	return lease
 }
@@ -97,7 +97,7 @@ func libraryRefusedAck(s *stage) {
 			return http.StatusServiceUnavailable // a renewal, which is repeated
 		}
 		relay.reopen()
-		return http.StatusForbidden
+		return http.StatusBadRequest
 	})
 	first.do("end")
 

@@ -96,6 +96,7 @@ __name(hasOwnCause, "hasOwnCause");
 var import_node_perf_hooks = require("node:perf_hooks");
 var import_node_timers = __toESM(require("node:timers"), 1);
 var now = import_node_perf_hooks.performance.now.bind(import_node_perf_hooks.performance);
+var wallTime = Date.now;
 var { setTimeout, clearTimeout } = import_node_timers.default;
 var { setImmediate, clearImmediate } = import_node_timers.default;
 function within(ms, promise) {
@@ -490,6 +491,69 @@ var import_node_http = __toESM(require("node:http"), 1);
 var import_node_https = __toESM(require("node:https"), 1);
 var import_node_tls = __toESM(require("node:tls"), 1);
 
+// src/addresses.js
+var import_node_dns = __toESM(require("node:dns"), 1);
+var DNS_WAIT = 200;
+var MAX_AGE = 6e5;
+var Addresses = class {
+  static {
+    __name(this, "Addresses");
+  }
+  /** In the order to try. @type {dns.LookupAddress[]} */
+  #known = [];
+  #expires = 0;
+  // by the wall clock, which goes on while the machine sleeps
+  /** @type {Promise<void> | undefined} */
+  #pending;
+  /** @type {Error | null} */
+  #failure = null;
+  /** @param {string} host */
+  constructor(host) {
+    this.host = host;
+  }
+  /** @type {import("node:net").LookupFunction} */
+  lookup = /* @__PURE__ */ __name((_, { all }, callback) => {
+    this.#get().then(
+      (known) => all ? callback(null, known) : callback(null, known[0].address, known[0].family),
+      (error) => callback(error, [])
+    );
+  }, "lookup");
+  async #get() {
+    const lookup = this.refresh();
+    await within(DNS_WAIT, lookup);
+    if (wallTime() >= this.#expires) await lookup;
+    if (wallTime() >= this.#expires && this.#failure) throw this.#failure;
+    return [...this.#known];
+  }
+  /**
+   * If no address has connected, the first one counts as failed. That also helps on a slow link,
+   * because Node has patience only with the last.
+   */
+  failed(address = this.#known[0]?.address) {
+    this.#known.sort((a, b) => Number(a.address === address) - Number(b.address === address));
+  }
+  /** Begins a lookup unless one runs: each takes one of Node's few threads. It never fails. */
+  refresh() {
+    return this.#pending ??= this.#lookUp().finally(() => this.#pending = void 0);
+  }
+  async #lookUp() {
+    const hints = process.platform === "win32" ? 0 : import_node_dns.default.ADDRCONFIG;
+    try {
+      const found = await new Promise(
+        (resolve2, reject) => import_node_dns.default.lookup(this.host, { all: true, hints }, (e, list) => e ? reject(e) : resolve2(list))
+      );
+      const order = this.#known.map(({ address }) => address);
+      this.#known = [...found].sort((a, b) => order.indexOf(a.address) - order.indexOf(b.address));
+      this.#expires = wallTime() + MAX_AGE;
+      this.#failure = null;
+    } catch (error) {
+      this.#failure = /** @type {Error} */
+      error;
+      if (Object(error).code === "ENOTFOUND") this.#expires = 0;
+    }
+  }
+};
+
 // src/turns.js
 var Semaphore = class {
   static {
@@ -543,22 +607,38 @@ var Turns = class {
 // src/pool.js
 var MAX_IDLE = 3e4;
 var HANDSHAKES = 8;
+var RECENT = 1e3;
+var DOUBT = 6e4;
+var DIAL_EVERY = 1e3;
+var REFUSALS = 8;
 var Pool = class {
   static {
     __name(this, "Pool");
   }
+  lag = 0;
+  // the shortest round trip since the last search, which may find a slow link
   #turns = new Semaphore(HANDSHAKES);
   #renewalTurns = new Semaphore(HANDSHAKES);
   // a grant would expire behind a crowd of waiters
   /** @type {Error | undefined} */
   #failure;
+  #silentAt = -Infinity;
+  #refusals = 0;
+  /** A closed socket no longer knows its address. @type {WeakMap<Socket, string | undefined>} */
+  #addressOf = /* @__PURE__ */ new WeakMap();
+  /** @type {WeakMap<Socket, number>} */
+  #respondedAt = /* @__PURE__ */ new WeakMap();
   /**
    * @param {import("./settings.js").Settings} settings
-   * @param {{ whole: string, secure: boolean }} endpoint
+   * @param {{ whole: string, secure: boolean, host: string, prefix: string }} endpoint
    */
-  constructor(settings, { whole, secure }) {
+  constructor(settings, { whole, secure, host, prefix }) {
     this.endpoint = whole;
-    const options = { keepAlive: true, timeout: MAX_IDLE, maxFreeSockets: Infinity };
+    this.prefix = prefix;
+    this.alone = settings.endpoints.length === 1;
+    this.addresses = new Addresses(host);
+    const { lookup } = this.addresses;
+    const options = { keepAlive: true, timeout: MAX_IDLE, maxFreeSockets: Infinity, lookup };
     this.protocol = secure ? import_node_https.default : import_node_http.default;
     this.agent = new this.protocol.Agent(options);
     const createConnection = /* @__PURE__ */ __name((to) => import_node_tls.default.connect({ ...to, secureContext: settings.tls() }).setNoDelay(), "createConnection");
@@ -566,33 +646,69 @@ var Pool = class {
   }
   /**
    * @param {Scope} scope @param {Exchange} exchange
-   * @returns {Promise<[http.IncomingMessage, Buffer]>}
+   * @returns {Promise<Response>}
    */
   exchange(scope, exchange) {
-    if (Object.keys(this.agent.freeSockets).length) return this.#send(scope, exchange);
+    if (this.#hasIdle()) return this.#send(scope, exchange);
     const before = this.#failure;
     const turns = exchange.renews ? this.#renewalTurns : this.#turns;
     return new Promise((resolve2, reject) => {
       const turn = /* @__PURE__ */ __name(async () => {
         scope.check();
-        if (this.#failure !== before) throw this.#failure;
+        if (this.#failure !== before && !this.#hasIdle()) throw this.#failure;
+        const inDoubt = this.alone && now() < this.#silentAt + DOUBT;
+        if (inDoubt && !this.#hasIdle()) await this.#search(scope, exchange);
+        scope.check();
         await new Promise((connected) => resolve2(this.#send(scope, exchange, connected)));
       }, "turn");
       turns.run(turn).catch(reject);
     });
   }
   /**
+   * Overlaps dials until one gets a response, or the first has failed. The next request reuses that
+   * connection. A frozen member accepts connections, and so may a balancer in front of a dead one.
+   * @param {Scope} scope @param {Exchange} exchange
+   */
+  async #search(scope, { options: { host, port }, connect }) {
+    const dials = new Scope(scope);
+    const options = { host, port, path: `${this.prefix}/livez` };
+    const probe = /* @__PURE__ */ __name(async () => {
+      let sent = 0;
+      await this.#send(dials, { options, connect, silence: connect }, () => sent ||= now());
+      this.lag = now() - sent;
+    }, "probe");
+    try {
+      const first = probe();
+      let winner = first;
+      for (let spent = DIAL_EVERY; spent < connect; spent += DIAL_EVERY) {
+        if (await within(DIAL_EVERY + this.lag, winner)) break;
+        winner = Promise.race([winner, probe().catch(() => first)]);
+      }
+      await winner;
+    } catch (failure) {
+      const error = ours(failure);
+      problems.set(error, { outcome: "refused" });
+      if (!scope.cancelled) this.#failure = error;
+      throw error;
+    } finally {
+      dials.close();
+    }
+  }
+  /**
    * This writes the request at once, because interceptors such as msw connect only then. Node holds
    * it back until there is a connection, so it can't take effect before.
    * @param {Scope} scope @param {Exchange} exchange @param {(value?: unknown) => void} [endTurn]
-   * @returns {Promise<[http.IncomingMessage, Buffer]>}
+   * @returns {Promise<Response>}
    */
   #send(scope, { options, body, connect, silence }, endTurn) {
     const request = this.protocol.request({ ...options, agent: this.agent });
     return new Promise((resolve2, reject) => {
       let sent = false;
       const abort = /* @__PURE__ */ __name(() => fail(new Error(`no ${sent ? "response" : "connection"} in time`)), "abort");
-      const alarm = new Alarm(abort);
+      const alarm = new Alarm(() => {
+        this.#silentAt = now();
+        abort();
+      });
       const connected = /* @__PURE__ */ __name(() => {
         sent = true;
         alarm.set(silence);
@@ -607,11 +723,14 @@ var Pool = class {
         if (alarm.stopped) return;
         const error = unreachable(`${this.endpoint}: ${message || code}`, sent);
         if (!sent && !scope.cancelled) this.#failure = error;
+        if (!scope.cancelled) this.#unanswered(request.socket);
         finish();
         request.destroy();
         reject(error);
       }, "fail");
       request.on("error", fail).on("socket", (socket) => {
+        const note = /* @__PURE__ */ __name(() => this.#addressOf.set(socket, socket.remoteAddress), "note");
+        if (socket.connecting) socket.once("connect", note);
         const event = this.protocol === import_node_https.default ? "secureConnect" : "connect";
         if (socket.connecting) socket.once(event, connected);
         else if (!socket.destroyed) connected();
@@ -628,7 +747,8 @@ var Pool = class {
         });
         response.on("end", () => {
           finish();
-          resolve2([response, Buffer.concat(chunks)]);
+          if (request.socket) this.#respondedAt.set(request.socket, now());
+          resolve2([response, Buffer.concat(chunks), request.socket]);
         });
       });
       alarm.set(connect);
@@ -636,9 +756,39 @@ var Pool = class {
       request.end(body);
     });
   }
+  /** @param {number} roundTrip */
+  served(roundTrip) {
+    this.#refusals = 0;
+    this.lag = Math.min(this.lag, roundTrip);
+  }
+  /**
+   * Records that a member can't serve. Without a quorum, a handshake for each retry would only
+   * burden the members.
+   * @param {Socket} socket
+   */
+  refused(socket) {
+    this.addresses.failed(this.#addressOf.get(socket));
+    this.#refusals++;
+    const leaves = this.alone && this.#refusals < REFUSALS || this.#refusals % REFUSALS === 0;
+    if (leaves) this.#closeIdle(0);
+  }
+  /** @param {Socket | null} socket */
+  #unanswered(socket) {
+    this.addresses.failed(socket ? this.#addressOf.get(socket) : void 0);
+    this.#closeIdle(RECENT);
+  }
+  #hasIdle() {
+    return Object.values(this.agent.freeSockets).some((list) => list?.some((it) => !it.destroyed));
+  }
+  /** @param {number} age */
+  #closeIdle(age) {
+    for (const socket of Object.values(this.agent.freeSockets).flat()) {
+      if (socket && now() - (this.#respondedAt.get(socket) ?? 0) >= age) socket.destroy();
+    }
+  }
   close() {
     this.agent.maxFreeSockets = 0;
-    for (const socket of Object.values(this.agent.freeSockets).flat()) socket?.destroy();
+    this.#closeIdle(0);
   }
 };
 
@@ -646,6 +796,10 @@ var Pool = class {
 var PATIENCE = 2e3;
 var LARGE_BODY = 1e6;
 var MEMBER_HEADER = "coord-max-state-version";
+var BAD_REQUEST = [400, 413, 414, 431];
+var CUT_OFF = ["no_leader", "no_quorum", "starting", "draining"];
+var REFRESH_EVERY = 6e4;
+var FIRST_REFRESH = 500;
 var Transport = class {
   static {
     __name(this, "Transport");
@@ -656,6 +810,7 @@ var Transport = class {
   reached = false;
   // some member has responded, so the settings are right
   #pools;
+  #refreshAt = 0;
   /** @param {import("./settings.js").Settings} settings */
   constructor(settings) {
     this.settings = settings;
@@ -698,16 +853,27 @@ var Transport = class {
   async send(scope, request, patience, member = this.member) {
     scope.check();
     const { authorization, endpoints } = this.settings;
+    const [pool, sent] = [this.#pools[member], now()];
+    this.#refreshAt ||= sent + FIRST_REFRESH;
+    if (sent >= this.#refreshAt) this.#refreshNames();
+    let response, body, socket;
     try {
-      const [response, body] = await this.#exchange(scope, request, patience, member);
-      return this.#parse(endpoints[member].whole, response, body);
+      patience = Math.max(patience, 1.5 * pool.lag);
+      [response, body, socket] = await this.#exchange(scope, request, patience, member);
+      const result = this.#parse(endpoints[member].whole, response, body);
+      pool.served(now() - sent);
+      return result;
     } catch (failure) {
       const error = ours(failure);
+      if (socket && CUT_OFF.includes(error.code)) pool.refused(socket);
       if (error.code === "unauthenticated" && this.settings.reloadToken() !== authorization) {
         return this.send(scope, request, patience, member);
       }
       if (error.code === "unauthenticated" && !authorization) {
         error.hint = "Set COORD_TOKEN or COORD_TOKEN_FILE.";
+      }
+      if (error.code === "unauthenticated" && !request.headers?.authorization) {
+        if (this.settings.awaitsToken(request.renews)) temporary.add(error);
       }
       if (temporary.has(error) && this.member === member && !scope.cancelled) {
         this.member = (member + 1) % endpoints.length;
@@ -716,8 +882,17 @@ var Transport = class {
     }
   }
   /**
+   * When a member fails, DNS may have failed with it. The lookups take turns, because Node runs
+   * only two at once for the whole program.
+   */
+  async #refreshNames() {
+    this.#refreshAt = now() + REFRESH_EVERY;
+    for (const pool of this.#pools) {
+      if (!this.root.cancelled) await pool.addresses.refresh();
+    }
+  }
+  /**
    * @param {Scope} scope @param {Request} request @param {number} patience @param {number} member
-   * @returns {Promise<[http.IncomingMessage, Buffer]>}
    */
   #exchange(scope, { method, target, body, wait = 0, ...request }, patience, member) {
     const { host, port, prefix } = this.settings.endpoints[member];
@@ -749,12 +924,15 @@ var Transport = class {
     } catch {
       throw unreachable(`${endpoint2} responded with ${status} and broken JSON`, true);
     }
-    if (status < 400 && (isJson || status === 204 || MEMBER_HEADER in headers)) {
+    const isProblem = result?.code && result.outcome;
+    const fromMember = isProblem || MEMBER_HEADER in headers;
+    if (status < 400 && (isJson || status === 204 || fromMember)) {
       this.reached = true;
+      this.settings.tokenAccepted();
       return result;
     }
     let error;
-    if (result?.code && result.outcome) {
+    if (isProblem) {
       this.reached = true;
       const detail = [result.operation, result.detail].filter(Boolean).join(": ");
       error = new CoordError(result.code, detail, result.hint);
@@ -766,9 +944,11 @@ var Transport = class {
       const detail = `${endpoint2} didn't respond as coord does: ${status} ${text || statusMessage}`;
       error = unreachable(detail, status < 300 || status >= 500);
     }
-    const mayPass = status >= 500 ? ![501, 507].includes(status) : [408, 429].includes(status);
-    if (mayPass) temporary.add(error);
+    const busy = status >= 500 ? ![501, 507].includes(status) : [408, 429].includes(status);
+    const noRoute = this.reached && !fromMember && !BAD_REQUEST.includes(status);
+    if (busy || noRoute) temporary.add(error);
     else temporary.delete(error);
+    if (fromMember && !busy && status !== 401) this.settings.tokenAccepted();
     throw error;
   }
   async close() {
@@ -1240,10 +1420,13 @@ var import_node_tls2 = require("node:tls");
 var import_node_util4 = require("node:util");
 var ENDPOINT = /^(https?):\/\/(?:([\w.-]+)|\[([\da-f:.]+)\])(?::(\d+))?((?:\/[\w.~%@+=-]+)*)$/i;
 var TOKEN = /^coord-[\w-]{43}$/;
+var TOKEN_GRACE = 1e4;
 var Settings = class {
   static {
     __name(this, "Settings");
   }
+  #tokenDue = 0;
+  // 0 until a token is accepted, and infinite while it is
   /** @param {import("./index.js").ClientOptions} options */
   constructor(options) {
     allow(options, "endpoints", "token", "tls", "timeoutMs", "sessionTtlMs", "graceMs", "onWarning");
@@ -1275,6 +1458,18 @@ var Settings = class {
       this.warn(`couldn't read the token again: ${error}`);
     }
     return this.authorization;
+  }
+  tokenAccepted() {
+    this.#tokenDue = Infinity;
+  }
+  /** Records a refusal, and returns whether to wait for a new token. A grant always does. */
+  awaitsToken(renews = false) {
+    if (!this.tokenFile || !this.#tokenDue) return false;
+    if (this.#tokenDue === Infinity) {
+      this.#tokenDue = now() + TOKEN_GRACE;
+      this.warn(`the token is refused; waiting for a new one in ${this.tokenFile}`);
+    }
+    return renews || now() < this.#tokenDue;
   }
   #readToken() {
     if (!this.tokenFile) return "";

@@ -4,6 +4,7 @@ import { performance } from "node:perf_hooks";
 import timers from "node:timers";
 
 export const now = performance.now.bind(performance);
+export const wallTime = Date.now;
 export const { setTimeout, clearTimeout } = timers;
 const { setImmediate, clearImmediate } = timers;
 

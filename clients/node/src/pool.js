@@ -1,12 +1,15 @@
-// The connections to one member.
+// The connections to one endpoint. docs/failover.md has the rules.
 import http from "node:http";
 import https from "node:https";
 import tls from "node:tls";
-import { Alarm } from "./clock.js";
-import { unreachable } from "./errors.js";
+import { Addresses } from "./addresses.js";
+import { Alarm, now, within } from "./clock.js";
+import { ours, problems, unreachable } from "./errors.js";
+import { Scope } from "./scope.js";
 import { Semaphore } from "./turns.js";
 
-/** @import { Scope } from "./scope.js" */
+/** @import { Socket } from "node:net" */
+/** @typedef {[http.IncomingMessage, Buffer, Socket | null]} Response */
 
 /**
  * @typedef {object} Exchange
@@ -22,19 +25,36 @@ const MAX_IDLE = 30_000; // a NAT may have forgotten an older connection
 // Hundreds of handshakes at once would all time out, begin again, and so starve the renewals.
 const HANDSHAKES = 8;
 
+const RECENT = 1000; // a connection that has responded since doesn't lead to the silent member
+const DOUBT = 60_000; // for which a balancer may still offer a silent member
+const DIAL_EVERY = 1000; // between the dials of a search
+const REFUSALS = 8; // in a row, before we assume that no member can serve
+
 export class Pool {
+  lag = 0; // the shortest round trip since the last search, which may find a slow link
   #turns = new Semaphore(HANDSHAKES);
   #renewalTurns = new Semaphore(HANDSHAKES); // a grant would expire behind a crowd of waiters
   /** @type {Error | undefined} */
   #failure;
+  #silentAt = -Infinity;
+  #refusals = 0;
+  /** A closed socket no longer knows its address. @type {WeakMap<Socket, string | undefined>} */
+  #addressOf = new WeakMap();
+  /** @type {WeakMap<Socket, number>} */
+  #respondedAt = new WeakMap();
 
   /**
    * @param {import("./settings.js").Settings} settings
-   * @param {{ whole: string, secure: boolean }} endpoint
+   * @param {{ whole: string, secure: boolean, host: string, prefix: string }} endpoint
    */
-  constructor(settings, { whole, secure }) {
+  constructor(settings, { whole, secure, host, prefix }) {
     this.endpoint = whole;
-    const options = { keepAlive: true, timeout: MAX_IDLE, maxFreeSockets: Infinity };
+    this.prefix = prefix;
+    this.alone = settings.endpoints.length === 1; // only a new connection can change the member
+    this.addresses = new Addresses(host);
+
+    const { lookup } = this.addresses;
+    const options = { keepAlive: true, timeout: MAX_IDLE, maxFreeSockets: Infinity, lookup };
     this.protocol = secure ? https : http;
     this.agent = new this.protocol.Agent(options);
     const createConnection = (/** @type {tls.ConnectionOptions} */ to) =>
@@ -44,10 +64,10 @@ export class Pool {
 
   /**
    * @param {Scope} scope @param {Exchange} exchange
-   * @returns {Promise<[http.IncomingMessage, Buffer]>}
+   * @returns {Promise<Response>}
    */
   exchange(scope, exchange) {
-    if (Object.keys(this.agent.freeSockets).length) return this.#send(scope, exchange);
+    if (this.#hasIdle()) return this.#send(scope, exchange);
 
     const before = this.#failure;
     const turns = exchange.renews ? this.#renewalTurns : this.#turns;
@@ -55,7 +75,11 @@ export class Pool {
       const turn = async () => {
         scope.check();
         // Otherwise each turn would wait for a frozen member anew.
-        if (this.#failure !== before) throw this.#failure;
+        if (this.#failure !== before && !this.#hasIdle()) throw this.#failure;
+        const inDoubt = this.alone && now() < this.#silentAt + DOUBT;
+        if (inDoubt && !this.#hasIdle()) await this.#search(scope, exchange);
+
+        scope.check();
         await new Promise((connected) => resolve(this.#send(scope, exchange, connected)));
       };
       turns.run(turn).catch(reject);
@@ -63,17 +87,52 @@ export class Pool {
   }
 
   /**
+   * Overlaps dials until one gets a response, or the first has failed. The next request reuses that
+   * connection. A frozen member accepts connections, and so may a balancer in front of a dead one.
+   * @param {Scope} scope @param {Exchange} exchange
+   */
+  async #search(scope, { options: { host, port }, connect }) {
+    const dials = new Scope(scope);
+    const options = { host, port, path: `${this.prefix}/livez` };
+    const probe = async () => {
+      let sent = 0;
+      await this.#send(dials, { options, connect, silence: connect }, () => (sent ||= now()));
+      this.lag = now() - sent;
+    };
+
+    try {
+      const first = probe();
+      let winner = first;
+      for (let spent = DIAL_EVERY; spent < connect; spent += DIAL_EVERY) {
+        if (await within(DIAL_EVERY + this.lag, winner)) break;
+        winner = Promise.race([winner, probe().catch(() => first)]);
+      }
+      await winner;
+    } catch (failure) {
+      const error = ours(failure);
+      problems.set(error, { outcome: "refused" }); // the caller's request wasn't sent
+      if (!scope.cancelled) this.#failure = error;
+      throw error;
+    } finally {
+      dials.close();
+    }
+  }
+
+  /**
    * This writes the request at once, because interceptors such as msw connect only then. Node holds
    * it back until there is a connection, so it can't take effect before.
    * @param {Scope} scope @param {Exchange} exchange @param {(value?: unknown) => void} [endTurn]
-   * @returns {Promise<[http.IncomingMessage, Buffer]>}
+   * @returns {Promise<Response>}
    */
   #send(scope, { options, body, connect, silence }, endTurn) {
     const request = this.protocol.request({ ...options, agent: this.agent });
     return new Promise((resolve, reject) => {
       let sent = false;
       const abort = () => fail(new Error(`no ${sent ? "response" : "connection"} in time`));
-      const alarm = new Alarm(abort);
+      const alarm = new Alarm(() => {
+        this.#silentAt = now();
+        abort();
+      });
 
       const connected = () => {
         sent = true;
@@ -89,12 +148,16 @@ export class Pool {
         if (alarm.stopped) return;
         const error = unreachable(`${this.endpoint}: ${message || code}`, sent);
         if (!sent && !scope.cancelled) this.#failure = error;
+        if (!scope.cancelled) this.#unanswered(request.socket);
         finish();
         request.destroy();
         reject(error);
       };
 
       request.on("error", fail).on("socket", (socket) => {
+        const note = () => this.#addressOf.set(socket, socket.remoteAddress);
+        if (socket.connecting) socket.once("connect", note);
+
         const event = this.protocol === https ? "secureConnect" : "connect";
         if (socket.connecting) socket.once(event, connected);
         else if (!socket.destroyed) connected(); // otherwise its error follows
@@ -108,7 +171,8 @@ export class Pool {
         });
         response.on("end", () => {
           finish();
-          resolve([response, Buffer.concat(chunks)]);
+          if (request.socket) this.#respondedAt.set(request.socket, now());
+          resolve([response, Buffer.concat(chunks), request.socket]);
         });
       });
 
@@ -118,8 +182,43 @@ export class Pool {
     });
   }
 
+  /** @param {number} roundTrip */
+  served(roundTrip) {
+    this.#refusals = 0;
+    this.lag = Math.min(this.lag, roundTrip);
+  }
+
+  /**
+   * Records that a member can't serve. Without a quorum, a handshake for each retry would only
+   * burden the members.
+   * @param {Socket} socket
+   */
+  refused(socket) {
+    this.addresses.failed(this.#addressOf.get(socket));
+    this.#refusals++;
+    const leaves = (this.alone && this.#refusals < REFUSALS) || this.#refusals % REFUSALS === 0;
+    if (leaves) this.#closeIdle(0);
+  }
+
+  /** @param {Socket | null} socket */
+  #unanswered(socket) {
+    this.addresses.failed(socket ? this.#addressOf.get(socket) : undefined);
+    this.#closeIdle(RECENT);
+  }
+
+  #hasIdle() {
+    return Object.values(this.agent.freeSockets).some((list) => list?.some((it) => !it.destroyed));
+  }
+
+  /** @param {number} age */
+  #closeIdle(age) {
+    for (const socket of Object.values(this.agent.freeSockets).flat()) {
+      if (socket && now() - (this.#respondedAt.get(socket) ?? 0) >= age) socket.destroy();
+    }
+  }
+
   close() {
     this.agent.maxFreeSockets = 0; // for the writes that are still in progress
-    for (const socket of Object.values(this.agent.freeSockets).flat()) socket?.destroy();
+    this.#closeIdle(0);
   }
 }

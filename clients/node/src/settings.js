@@ -4,13 +4,17 @@ import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { createSecureContext } from "node:tls";
 import { inspect } from "node:util";
+import { now } from "./clock.js";
 import { allow, checkTime, demand } from "./values.js";
 
 const ENDPOINT = /^(https?):\/\/(?:([\w.-]+)|\[([\da-f:.]+)\])(?::(\d+))?((?:\/[\w.~%@+=-]+)*)$/i;
 const TOKEN = /^coord-[\w-]{43}$/;
+const TOKEN_GRACE = 10_000; // for which calls wait for a refused token to be replaced
 
 /** Files are read again when they are replaced, because a client outlives its credentials. */
 export class Settings {
+  #tokenDue = 0; // 0 until a token is accepted, and infinite while it is
+
   /** @param {import("./index.js").ClientOptions} options */
   constructor(options) {
     allow(options, "endpoints", "token", "tls", "timeoutMs", "sessionTtlMs", "graceMs", "onWarning");
@@ -46,6 +50,21 @@ export class Settings {
       this.warn(`couldn't read the token again: ${error}`);
     }
     return this.authorization;
+  }
+
+  tokenAccepted() {
+    this.#tokenDue = Infinity;
+  }
+
+  /** Records a refusal, and returns whether to wait for a new token. A grant always does. */
+  awaitsToken(renews = false) {
+    if (!this.tokenFile || !this.#tokenDue) return false;
+
+    if (this.#tokenDue === Infinity) {
+      this.#tokenDue = now() + TOKEN_GRACE;
+      this.warn(`the token is refused; waiting for a new one in ${this.tokenFile}`);
+    }
+    return renews || now() < this.#tokenDue;
   }
 
   #readToken() {

@@ -10,6 +10,10 @@ import { Scope } from "./scope.js";
 export const PATIENCE = 2000; // of silence; a frozen member accepts connections and never responds
 const LARGE_BODY = 1_000_000; // bytes whose upload may take the whole timeout
 const MEMBER_HEADER = "coord-max-state-version"; // tells raw data from the page of another server
+const BAD_REQUEST = [400, 413, 414, 431]; // a proxy's other pages may only mean it has no member
+const CUT_OFF = ["no_leader", "no_quorum", "starting", "draining"]; // another member may serve
+const REFRESH_EVERY = 60_000; // between lookups of all names
+const FIRST_REFRESH = 500; // a short script needs no other address, and a lookup delays its exit
 
 /**
  * @typedef {object} Request
@@ -28,6 +32,7 @@ export class Transport {
   member = 0; // index of the endpoint in use
   reached = false; // some member has responded, so the settings are right
   #pools;
+  #refreshAt = 0;
 
   /** @param {import("./settings.js").Settings} settings */
   constructor(settings) {
@@ -77,16 +82,28 @@ export class Transport {
   async send(scope, request, patience, member = this.member) {
     scope.check();
     const { authorization, endpoints } = this.settings;
+    const [pool, sent] = [this.#pools[member], now()];
+    this.#refreshAt ||= sent + FIRST_REFRESH;
+    if (sent >= this.#refreshAt) this.#refreshNames();
+
+    let response, body, socket;
     try {
-      const [response, body] = await this.#exchange(scope, request, patience, member);
-      return this.#parse(endpoints[member].whole, response, body);
+      patience = Math.max(patience, 1.5 * pool.lag);
+      [response, body, socket] = await this.#exchange(scope, request, patience, member);
+      const result = this.#parse(endpoints[member].whole, response, body);
+      pool.served(now() - sent);
+      return result;
     } catch (failure) {
       const error = ours(failure);
+      if (socket && CUT_OFF.includes(error.code)) pool.refused(socket);
       if (error.code === "unauthenticated" && this.settings.reloadToken() !== authorization) {
         return this.send(scope, request, patience, member);
       }
       if (error.code === "unauthenticated" && !authorization) {
         error.hint = "Set COORD_TOKEN or COORD_TOKEN_FILE.";
+      }
+      if (error.code === "unauthenticated" && !request.headers?.authorization) {
+        if (this.settings.awaitsToken(request.renews)) temporary.add(error);
       }
       if (temporary.has(error) && this.member === member && !scope.cancelled) {
         this.member = (member + 1) % endpoints.length;
@@ -96,8 +113,18 @@ export class Transport {
   }
 
   /**
+   * When a member fails, DNS may have failed with it. The lookups take turns, because Node runs
+   * only two at once for the whole program.
+   */
+  async #refreshNames() {
+    this.#refreshAt = now() + REFRESH_EVERY;
+    for (const pool of this.#pools) {
+      if (!this.root.cancelled) await pool.addresses.refresh();
+    }
+  }
+
+  /**
    * @param {Scope} scope @param {Request} request @param {number} patience @param {number} member
-   * @returns {Promise<[http.IncomingMessage, Buffer]>}
    */
   #exchange(scope, { method, target, body, wait = 0, ...request }, patience, member) {
     const { host, port, prefix } = this.settings.endpoints[member];
@@ -131,13 +158,16 @@ export class Transport {
       throw unreachable(`${endpoint} responded with ${status} and broken JSON`, true);
     }
 
-    if (status < 400 && (isJson || status === 204 || MEMBER_HEADER in headers)) {
+    const isProblem = result?.code && result.outcome;
+    const fromMember = isProblem || MEMBER_HEADER in headers;
+    if (status < 400 && (isJson || status === 204 || fromMember)) {
       this.reached = true;
+      this.settings.tokenAccepted();
       return result;
     }
 
     let error;
-    if (result?.code && result.outcome) {
+    if (isProblem) {
       this.reached = true;
       const detail = [result.operation, result.detail].filter(Boolean).join(": ");
       error = new CoordError(result.code, detail, result.hint);
@@ -149,9 +179,12 @@ export class Transport {
       const detail = `${endpoint} didn't respond as coord does: ${status} ${text || statusMessage}`;
       error = unreachable(detail, status < 300 || status >= 500);
     }
-    const mayPass = status >= 500 ? ![501, 507].includes(status) : [408, 429].includes(status);
-    if (mayPass) temporary.add(error);
+
+    const busy = status >= 500 ? ![501, 507].includes(status) : [408, 429].includes(status);
+    const noRoute = this.reached && !fromMember && !BAD_REQUEST.includes(status);
+    if (busy || noRoute) temporary.add(error);
     else temporary.delete(error);
+    if (fromMember && !busy && status !== 401) this.settings.tokenAccepted();
     throw error;
   }
 

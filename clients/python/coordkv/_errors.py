@@ -1,6 +1,8 @@
 """The errors, and the log for those that no caller can get."""
 
 import logging
+import traceback
+from types import FrameType
 
 log = logging.getLogger("coordkv")
 
@@ -37,3 +39,14 @@ def unreachable(detail: str, *, sent: bool = False) -> CoordError:
     error = CoordError("unreachable", detail, hint)
     error._temporary, error._outcome = True, "unknown" if sent else "refused"
     return error
+
+
+def from_signal_handler(error: BaseException) -> bool:
+    """A program's TimeoutError for `signal.alarm` has the class of a socket's timeout.
+
+    What tells them apart is that a handler gets the interrupted frame, perhaps in its *args.
+    """
+    calls = list(traceback.walk_tb(error.__traceback__))[1:]
+    values = [value for frame, _ in calls for value in frame.f_locals.values()]
+    values += [value[-1] for value in values if isinstance(value, tuple) and value]
+    return any(isinstance(value, FrameType) for value in values)

@@ -9,6 +9,7 @@ import socket
 import threading
 import time
 import weakref
+from collections.abc import Callable
 from contextlib import suppress
 from typing import TypeVar
 
@@ -80,6 +81,16 @@ class Scope:
         if not self.inherited():
             self.cancel()
             self.join()
+
+
+def start_thread(name: str, run: Callable[[], None]) -> threading.Thread | None:
+    """Returns None if no thread can start, as at the exit of Python 3.12."""
+    thread = threading.Thread(target=run, name=name, daemon=True)
+    try:
+        thread.start()
+    except RuntimeError:
+        return None
+    return thread
 
 
 class Closing:

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import math
 import os
 import re
 import ssl
+import time
 from collections.abc import Sequence
 from pathlib import Path
 from urllib.parse import SplitResult, urlsplit
@@ -12,6 +14,7 @@ from urllib.parse import SplitResult, urlsplit
 from ._errors import log
 
 ENDPOINT = re.compile(r"https?://([\w.-]+|\[[\da-f:.]+\])(:\d+)?(/[\w.~%@+=-]+)*", re.I | re.A)
+TOKEN_GRACE = 10  # seconds for which calls wait for a refused token to be replaced
 
 
 class Settings:
@@ -23,6 +26,7 @@ class Settings:
         token = token or os.getenv("COORD_TOKEN", "").strip()
         self._token_file = "" if token else _path_in("COORD_TOKEN_FILE")
         self.authorization = _bearer(token, "the token") if token else self._read_token()
+        self._token_due: float | None = None  # None until one is accepted, and infinite while it is
 
         if tls is not None and not isinstance(tls, ssl.SSLContext):
             raise TypeError("tls must be an ssl.SSLContext")
@@ -43,6 +47,21 @@ class Settings:
         except (OSError, ValueError) as error:
             log.warning("coord: couldn't read the token again: %s", error)
         return self.authorization
+
+    def token_accepted(self) -> None:
+        self._token_due = math.inf
+
+    def awaits_token(self, renews: bool) -> bool:
+        """Records a refusal, and returns whether to wait for a new token. A grant always does."""
+        if not self._token_file or self._token_due is None:
+            return False
+
+        if self._token_due == math.inf:
+            self._token_due = time.monotonic() + TOKEN_GRACE
+            log.warning(
+                "coord: the token is refused; waiting for a new one in %s", self._token_file
+            )
+        return renews or time.monotonic() < self._token_due
 
     def _read_token(self) -> str:
         if not self._token_file:

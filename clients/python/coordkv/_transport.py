@@ -8,14 +8,12 @@ import random
 import re
 import ssl
 import time
-import traceback
 from contextlib import suppress
 from dataclasses import dataclass, field
 from http.client import HTTPException, HTTPResponse
-from types import FrameType
 from typing import Any
 
-from ._errors import CoordError, OutcomeUnknownError, unreachable
+from ._errors import CoordError, OutcomeUnknownError, from_signal_handler, unreachable
 from ._pool import MAX_IDLE, Pool
 from ._scope import Scope
 from ._settings import Settings
@@ -23,6 +21,10 @@ from ._settings import Settings
 PATIENCE = 2.0  # seconds of silence; a frozen member accepts connections and never responds
 LARGE_BODY = 1_000_000  # bytes whose upload may take the whole timeout
 MEMBER_HEADER = "coord-max-state-version"  # tells raw data from the page of another server
+BAD_REQUEST = (400, 413, 414, 431)  # a proxy's other pages may only mean that it has no member
+CUT_OFF = ("no_leader", "no_quorum", "starting", "draining")  # another member may serve
+REFRESH_EVERY = 60  # seconds between lookups of all names
+FIRST_REFRESH = 0.5  # seconds; a short script needs no other member's address
 
 
 @dataclass
@@ -49,6 +51,7 @@ class Transport:
         self.reached = False  # some member has responded, so the settings are right
         self.served_at = 0.0  # when a request last had a final response
         self._settings = settings
+        self._refresh_at = 0.0
         self._pools = [Pool(settings, endpoint) for endpoint in settings.endpoints]
 
     def call(self, scope: Scope, request: Request, end: float = 0) -> Any:
@@ -97,6 +100,8 @@ class Transport:
                 return self.send(scope, request, patience, member)
             if error.code == "unauthenticated" and not authorization:
                 error.hint = "Set COORD_TOKEN or COORD_TOKEN_FILE."
+            if error.code == "unauthenticated" and "authorization" not in request.headers:
+                error._temporary = self._settings.awaits_token(request.renews)
             if error._temporary and self.member == member and not scope.cancelled.is_set():
                 self.member = (member + 1) % len(self._pools)
             raise
@@ -112,39 +117,60 @@ class Transport:
             headers["x-coord-path"] = path  # or a proxy that decodes URLs could change a name
 
         self.close_idle()
+        self._refresh_names()
+        pool = self._pools[member]
+        patience = max(patience, 1.5 * pool.lag)
         try:
             to_connect = min(patience, max(PATIENCE, self.timeout / 2))
-            connection = self._pools[member].take(to_connect, request.renews)
+            connection = pool.take(scope, to_connect, request.renews, self.reached)
         except OSError as error:
-            if _from_signal_handler(error):
+            if from_signal_handler(error):
                 raise
             raise unreachable(f"{endpoint.geturl()}: {error}") from None
 
-        sock, reusable = connection.sock, False
+        sock, reusable = connection.http.sock, False
         try:
             scope.sockets.add(sock)
             scope.check()
             upload = self.timeout * min(len(request.body or b"") / LARGE_BODY, 1)
             sock.settimeout(patience + math.ceil(request.wait) + upload)
+            sent = time.monotonic()
             # A member refuses a large body before its end, and the response says so.
             with suppress(ConnectionError, ssl.SSLEOFError):
                 target = endpoint.path + request.target
-                connection.request(request.method, target, request.body, headers)
-            response = connection.getresponse()
+                connection.http.request(request.method, target, request.body, headers)
+            response = connection.http.getresponse()
             body = response.read()
             reusable = not response.will_close
+
+            result = self._parse(endpoint.geturl(), response, body)
+            pool.served(time.monotonic() - sent)
+            return result
+        except CoordError as error:
+            if error.code in CUT_OFF:
+                reusable = not pool.leaves(connection) and reusable
+            raise
         except (OSError, HTTPException) as error:
-            if _from_signal_handler(error):
+            if from_signal_handler(error):
                 raise
+            if not scope.cancelled.is_set():
+                pool.unanswered(connection.address, error)
             raise unreachable(f"{endpoint.geturl()}: {error}", sent=True) from None
         finally:
             scope.sockets.discard(sock)
             if reusable and not scope.cancelled.is_set() and not self.root.cancelled.is_set():
-                self._pools[member].put(connection)
+                pool.put(connection)
             else:
-                connection.close()
+                connection.http.close()
 
-        return self._parse(endpoint.geturl(), response, body)
+    def _refresh_names(self) -> None:
+        """When a member fails, DNS may have failed with it."""
+        now = time.monotonic()
+        self._refresh_at = self._refresh_at or now + FIRST_REFRESH
+        if now >= self._refresh_at and not self.root.cancelled.is_set():
+            self._refresh_at = now + REFRESH_EVERY
+            for pool in self._pools:
+                pool.addresses.refresh()
 
     def _parse(self, endpoint: str, response: HTTPResponse, body: bytes) -> Any:
         status, kind = response.status, response.headers.get_content_type()
@@ -154,11 +180,14 @@ class Transport:
             raise unreachable(f"{endpoint} responded with broken JSON", sent=True) from None
 
         fields = result if isinstance(result, dict) else {}
-        if status < 400 and (fields or status == 204 or MEMBER_HEADER in response.headers):
+        is_problem = "code" in fields and "outcome" in fields
+        from_member = is_problem or MEMBER_HEADER in response.headers
+        if status < 400 and (fields or status == 204 or from_member):
             self.reached, self.served_at = True, time.monotonic()
+            self._settings.token_accepted()
             return result
 
-        if "code" in fields and "outcome" in fields:
+        if is_problem:
             self.reached = True
             detail = ": ".join(filter(None, [fields.get("operation"), fields.get("detail")]))
             error = CoordError(fields["code"], detail, fields.get("hint", ""))
@@ -169,7 +198,11 @@ class Transport:
             text = body[:80].decode(errors="replace").strip() if kind == "text/plain" else ""
             detail = f"{endpoint} didn't respond as coord does: {status} {text or response.reason}"
             error = unreachable(detail, sent=not 300 <= status < 500)
-        error._temporary = status in (408, 429) or (status >= 500 and status not in (501, 507))
+
+        busy = status in (408, 429) or (status >= 500 and status not in (501, 507))
+        error._temporary = busy or (self.reached and not from_member and status not in BAD_REQUEST)
+        if from_member and not busy and status != 401:
+            self._settings.token_accepted()
         if not error._temporary:
             self.served_at = time.monotonic()
         raise error
@@ -177,14 +210,3 @@ class Transport:
     def close_idle(self, age: float = MAX_IDLE) -> None:
         for pool in self._pools:
             pool.close_idle(age)
-
-
-def _from_signal_handler(error: BaseException) -> bool:
-    """A program's TimeoutError for `signal.alarm` has the class of a socket's timeout.
-
-    What tells them apart is that a handler gets the interrupted frame, perhaps in its *args.
-    """
-    calls = list(traceback.walk_tb(error.__traceback__))[1:]
-    values = [value for frame, _ in calls for value in frame.f_locals.values()]
-    values += [value[-1] for value in values if isinstance(value, tuple) and value]
-    return any(isinstance(value, FrameType) for value in values)
