@@ -90,6 +90,7 @@ func newClient(t *testing.T, endpoints ...string) *Client {
 	if err != nil {
 		t.Fatal(err)
 	}
+	c.cfg.finder.names = nil // the names of these tests must not reach DNS
 	t.Cleanup(func() { c.Close() })
 	return c
 }

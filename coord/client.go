@@ -84,10 +84,8 @@ func (c *Client) Close() error {
 
 	c.e.close()
 	c.farewells.Wait()
-	c.cfg.http.CloseIdleConnections()
-	for _, client := range c.cfg.sockets {
-		client.CloseIdleConnections()
-	}
+	c.cfg.pools.close()
+	c.cfg.finder.names.close()
 	return nil
 }
 

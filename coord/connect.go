@@ -21,51 +21,53 @@ import (
 const (
 	dialTime  = 3 * time.Second
 	helloTime = 10 * time.Second
+	// helloDelay is how long a greeting may take before another member is greeted too. It outlasts
+	// most elections, during which all members would keep all clients waiting.
+	helloDelay = 2 * time.Second
 )
 
-// connect tries every address once. It returns the first connection that works, or nil. After earlier failures it pauses first.
+// connect makes one round of attempts. It returns the first connection that works, or nil. After
+// earlier failures it pauses first.
 func (e *engine) connect() transport {
 	e.mu.Lock()
-	failures := e.failures
-	failed := e.failed
-	better := e.better
+	failures, failed := e.failures, e.failed
+	better, c := e.better, e.takeSpare()
 	e.better = ""
 	e.mu.Unlock()
-	if failures > 0 && wakeup.Sleep(e.life, backoff(failures, e.maxPause(), e.cfg.float)) != nil {
+	if c == nil && failures > 0 && wakeup.Sleep(e.life, backoff(failures, e.maxPause(), e.cfg.float)) != nil {
 		return nil
 	}
-	var errs []error
+
 	all := e.cfg.finder.round(e.life, failed)
-	// The member that scout has found comes first.
 	slices.SortStableFunc(all, func(a, b target) int { return last(b, better) - last(a, better) })
-	took := make([]time.Duration, len(all))
-	limit := dialTime
+	d := e.newDials(e.life, all, hedgeDelay)
+	defer d.close()
 	// A session must get through several addresses within its timeout.
 	if e.isSession() {
-		limit = min(dialTime, max(e.lease.ttl/6, 500*time.Millisecond))
+		d.limit = min(dialTime, max(e.lease.ttl/6, 500*time.Millisecond))
 	}
-	dial := func(ctx context.Context, i int) (transport, error) {
-		ctx, cancel := context.WithTimeout(ctx, limit)
-		defer cancel()
-		began := time.Now()
-		l, err := e.dial(ctx, all[i], e.alive)
-		took[i] = time.Since(began)
-		return l, err
+	if c == nil {
+		c = d.next()
 	}
-	for a := range race(e.life, len(all), hedgeDelay, dial, transport.close) {
-		t, err := all[a.i], a.err
-		if err == nil {
+
+	var errs []error
+	for ; c != nil; c = d.next() {
+		if c.err == nil && c.welcome == nil {
 			e.endTrial()
-			// Dials overlap, but greetings don't: each Hello may open or attach the session.
-			if err = e.greet(a.got, t); err == nil {
-				e.beginVigil(all, took[a.i])
-				return a.got
-			}
-			a.got.close()
-			if errors.Is(err, ErrDenied) && e.proveOwn() {
-				return nil
-			}
-			err = fmt.Errorf("%s: %w", t.Endpoint, err)
+			c = d.greet(c, e.nextGreeting())
+		}
+		if c == nil {
+			continue
+		}
+
+		t, err := c.to, c.err
+		if err == nil {
+			d.close() // first, because a later Hello would have a new nonce, and supersede this one
+			e.use(c)
+			return c.link
+		}
+		if errors.Is(err, ErrDenied) && !c.greeted.IsZero() && e.proveOwn() {
+			return nil
 		}
 		if e.life.Err() != nil {
 			return nil
@@ -78,11 +80,35 @@ func (e *engine) connect() transport {
 			e.tokenRefused(err)
 			return nil
 		}
-		errs = append(errs, err)
+
+		if !slices.ContainsFunc(errs, func(known error) bool { return known.Error() == err.Error() }) {
+			errs = append(errs, err)
+		}
 		e.cfg.log.Debug("couldn't connect", "endpoint", t.Endpoint.String(), "addr", t.addr, "error", err)
 	}
-	e.outOfReach(errs)
+	if e.life.Err() == nil {
+		e.outOfReach(errs)
+	}
 	return nil
+}
+
+// nextGreeting returns when a greeting may overlap the one that begins now. Those that resume a
+// session have the same nonce, and attach it once. But each that opens one would open another.
+func (e *engine) nextGreeting() <-chan time.Time {
+	if e.open != nil && !e.isSession() {
+		return nil
+	}
+	return time.After(helloDelay)
+}
+
+// use makes a greeted contact the engine's connection.
+func (e *engine) use(c *contact) {
+	c.inUse.Store(true)
+	e.cfg.accepted()
+	e.cfg.finder.trust(c.to.addr)
+	e.attach(c.link, c.to, c.welcome, c.greeted)
+	e.beginVigil(c.handshake)
+	e.cfg.finder.followNames()
 }
 
 // ends reports whether err means that the session doesn't exist any more.
@@ -170,17 +196,25 @@ func (e *engine) sessionName() string {
 	return e.session.String()
 }
 
-// greet sends Hello and handles the response.
-func (e *engine) greet(l transport, t target) error {
+// greet sends Hello and waits for the response. After an error, the connection is closed.
+func (e *engine) greet(ctx context.Context, c *contact) (err error) {
+	l := c.link
+	defer func() {
+		if err != nil {
+			l.close()
+			err = fmt.Errorf("%s: %w", c.to.Endpoint, err)
+		}
+	}()
+
 	limit := helloTime
 	if e.isSession() {
 		limit = max(e.lease.ttl/3, time.Second)
 	}
 	timer := time.AfterFunc(limit, l.close)
 	defer timer.Stop()
-	defer context.AfterFunc(e.life, l.close)()
+	defer context.AfterFunc(ctx, l.close)()
 	// Before the write, because the session's deadline must count from no later than the member's does.
-	sent := time.Now()
+	c.greeted = time.Now()
 	if err := l.write(frame.Append(nil, e.greeting()), limit); err != nil {
 		return err
 	}
@@ -192,7 +226,7 @@ func (e *engine) greet(l transport, t target) error {
 	if !timer.Stop() {
 		return errors.New("it didn't answer in time")
 	}
-	e.attach(l, t, w, sent)
+	c.welcome = w
 	return nil
 }
 

@@ -2,6 +2,7 @@ package coord
 
 import (
 	"context"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"net/url"
@@ -26,42 +27,91 @@ const maxLearned = 16
 // endpointSet has the endpoints of members. The connections of a Client share it.
 type endpointSet struct {
 	configured []endpoint.Endpoint
-	lookup     func(ctx context.Context, host string) ([]string, error) // nil if the dialer resolves names
-	float      func() float64                                           // random, in [0, 1)
-	proxy      func(endpoint.Endpoint) (*url.URL, error)                // may be nil
-	orDirect   bool                                                     // after all proxies, try their endpoints directly
+	names      *nameCache                                // nil if the dialer resolves names
+	float      func() float64                            // random, in [0, 1)
+	proxy      func(endpoint.Endpoint) (*url.URL, error) // may be nil
+	orDirect   bool                                      // after all proxies, try their endpoints directly
 
 	mu      sync.Mutex
 	learned []endpoint.Endpoint
-	last    endpoint.Endpoint // last one that answered a request of Ask
+	failed  map[string]time.Time // when addresses have failed
+
+	// For requests of Ask.
+	first  int  // index of the configured endpoint to begin with
+	proven bool // it has answered
+	silent bool // a request has timed out since the last answer
 }
+
+// avoidTime is how long an address comes last after a failure. Without a limit, a member that has
+// restarted would get no new connections.
+const avoidTime = time.Minute
 
 // ranked returns the configured endpoints, beginning with the one that answered last.
 func (f *endpointSet) ranked() []endpoint.Endpoint {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	i := max(slices.Index(f.configured, f.last), 0)
-	return slices.Concat(f.configured[i:], f.configured[:i])
+	return slices.Concat(f.configured[f.first:], f.configured[:f.first])
 }
 
-// unknown reports whether no endpoint has answered a request yet.
-func (f *endpointSet) unknown() bool {
+// unsure reports whether a request might go to a silent member, although there is a choice.
+func (f *endpointSet) unsure(ctx context.Context) bool {
 	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.last == endpoint.Endpoint{}
+	proven, silent := f.proven, f.silent
+	f.mu.Unlock()
+
+	switch e := f.configured[0]; {
+	case proven:
+		return false
+	case !f.single():
+		return len(f.configured) > 1
+	default:
+		return silent || (e.Host != "localhost" && len(f.addresses(ctx, e)) > 1)
+	}
 }
 
-// several reports whether more than one endpoint is known.
-func (f *endpointSet) several() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return len(f.configured)+len(f.learned) > 1
-}
+// single reports whether there is one configured endpoint, which may lead to several members.
+func (f *endpointSet) single() bool { return len(f.configured) == 1 && f.configured[0].Socket == "" }
 
 func (f *endpointSet) answered(e endpoint.Endpoint) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.last = e
+	f.first = slices.Index(f.configured, e)
+	f.proven, f.silent = true, false
+}
+
+// timedOut makes the next request begin with another endpoint than e.
+func (f *endpointSet) timedOut(e endpoint.Endpoint) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.configured[f.first] == e {
+		f.first = (f.first + 1) % len(f.configured)
+		f.proven, f.silent = false, true
+	}
+}
+
+// avoid records that an address has failed.
+func (f *endpointSet) avoid(addr string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.failed == nil {
+		f.failed = map[string]time.Time{}
+	}
+	f.failed[addr] = time.Now()
+}
+
+// trust records that an address works.
+func (f *endpointSet) trust(addr string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.failed, addr)
+}
+
+// failedLast moves the addresses that have failed to the end, in the order of their failures.
+func (f *endpointSet) failedLast(all []target) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	maps.DeleteFunc(f.failed, func(_ string, at time.Time) bool { return time.Since(at) > avoidTime })
+	slices.SortStableFunc(all, func(a, b target) int { return f.failed[a.addr].Compare(f.failed[b.addr]) })
 }
 
 // learn adds endpoints of other members that a member has sent. They are tried after the configured ones. If those use
@@ -81,13 +131,12 @@ func (f *endpointSet) learn(urls []string) {
 }
 
 // round returns every address to try: the configured ones, then the learned ones. Both groups are in random order, so
-// that clients spread over the members. The address that failed last is at the end. Names are resolved again each time,
-// because a member can move.
+// that clients spread over the members. Addresses that have failed follow, and failed is the last.
+// Names are resolved again each time, because a member can move.
 func (f *endpointSet) round(ctx context.Context, failed string) []target {
-	f.mu.Lock()
-	learned := slices.Clone(f.learned)
-	f.mu.Unlock()
-	all := append(f.shuffled(f.resolve(ctx, f.configured)), f.shuffled(f.resolve(ctx, learned))...)
+	each, n := f.resolve(ctx, f.known()), len(f.configured)
+	all := append(f.shuffled(slices.Concat(each[:n]...)), f.shuffled(slices.Concat(each[n:]...))...)
+	f.failedLast(all)
 	slices.SortStableFunc(all, func(a, b target) int { return last(a, failed) - last(b, failed) })
 	for _, t := range all {
 		if t.proxy != nil && f.orDirect {
@@ -104,29 +153,75 @@ func last(t target, failed string) int {
 	return 0
 }
 
-func (f *endpointSet) resolve(ctx context.Context, list []endpoint.Endpoint) []target {
-	var all []target
-	for _, e := range list {
-		t := target{Endpoint: e, addr: e.Authority()}
-		if f.proxy != nil {
-			t.proxy, t.err = f.proxy(e)
-		}
-		if t.err != nil && f.orDirect {
-			t.proxy, t.err = nil, nil
-		}
-		if t.proxy != nil || t.err != nil || f.lookup == nil || net.ParseIP(e.Host) != nil {
-			all = append(all, t)
-			continue
-		}
-		addrs, err := f.lookup(ctx, e.Host)
-		if err != nil {
-			all = append(all, target{Endpoint: e, err: err})
-		}
-		for _, a := range addrs {
-			all = append(all, target{Endpoint: e, addr: net.JoinHostPort(a, e.Port)})
-		}
+func (f *endpointSet) known() []endpoint.Endpoint {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Concat(f.configured, f.learned)
+}
+
+// resolve returns the addresses of each endpoint. It waits for a slow name only while it has no
+// address at all. The late answer serves the next round.
+func (f *endpointSet) resolve(ctx context.Context, list []endpoint.Endpoint) [][]target {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	limit := time.Now().Add(lookupTime)
+	hurry := sync.OnceFunc(func() { time.AfterFunc(time.Until(limit), cancel) })
+
+	each := make([][]target, len(list))
+	var lookups sync.WaitGroup
+	for i, e := range list {
+		lookups.Go(func() {
+			each[i] = f.addresses(ctx, e)
+			if each[i][0].err == nil {
+				hurry()
+			}
+		})
+	}
+	lookups.Wait()
+	return each
+}
+
+// addresses returns at least one target.
+func (f *endpointSet) addresses(ctx context.Context, e endpoint.Endpoint) (all []target) {
+	t, named := f.route(e)
+	if !named {
+		return []target{t}
+	}
+
+	addrs, err := f.names.resolve(ctx, e.Host)
+	if len(addrs) == 0 {
+		return []target{{Endpoint: e, err: err}}
+	}
+	for _, a := range addrs {
+		all = append(all, target{Endpoint: e, addr: net.JoinHostPort(a, e.Port)})
 	}
 	return all
+}
+
+// route returns the way to an endpoint, and whether it has a name that no proxy or dialer resolves.
+func (f *endpointSet) route(e endpoint.Endpoint) (t target, named bool) {
+	t = target{Endpoint: e, addr: e.Authority()}
+	if f.proxy != nil {
+		t.proxy, t.err = f.proxy(e)
+	}
+	if t.err != nil && f.orDirect {
+		t.proxy, t.err = nil, nil
+	}
+
+	direct := t.proxy == nil && t.err == nil && e.Socket == ""
+	return t, direct && f.names != nil && net.ParseIP(e.Host) == nil
+}
+
+// followNames has all names looked up in the background, so that there are answers when DNS fails.
+func (f *endpointSet) followNames() {
+	if f.names == nil {
+		return
+	}
+	for _, e := range f.known() {
+		if _, named := f.route(e); named {
+			f.names.follow(e.Host)
+		}
+	}
 }
 
 func (f *endpointSet) shuffled(all []target) []target {

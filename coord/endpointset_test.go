@@ -15,12 +15,13 @@ import (
 // Names are resolved for each round, and all addresses behind them are tried, the one that failed last.
 func TestRoundsResolve(t *testing.T) {
 	addrs := []string{"10.0.0.1", "10.0.0.2"}
-	f := &endpointSet{float: randomFloat, lookup: func(_ context.Context, host string) ([]string, error) {
+	f := &endpointSet{float: randomFloat, names: newNameCache(func(_ context.Context, host string) ([]string, error) {
 		if host == "gone" {
 			return nil, errors.New("no such host")
 		}
 		return addrs, nil
-	}}
+	})}
+	defer f.names.close()
 	for _, s := range []string{"members", "gone", "192.0.2.9"} {
 		e, _ := endpoint.Parse(s, false)
 		f.configured = append(f.configured, e)

@@ -53,13 +53,13 @@ type engine struct {
 	cluster  uint64        // ID of the cluster at the last connection; 0 before the first one
 	seen     op.Zxid       // the newest zxid in a response or event of this cluster
 
-	phase     Phase     // last one sent to states
-	behind    error     // why no member serves the calls and watches; nil if one does
-	refusedAt time.Time // when members began to refuse the token; zero while they accept it
+	phase  Phase // last one sent to states
+	behind error // why no member serves the calls and watches; nil if one does
 
 	whyLeaving error // valid while leaving is set
 	vigil
-	search search
+	redials redialBudget
+	search  search
 
 	// Only for a session.
 	session op.SessionID
@@ -156,7 +156,6 @@ func (e *engine) attach(l transport, t target, w *frame.Welcome, sent time.Time)
 		e.watchExpiry()
 		e.tellPhase()
 	}
-	e.refusedAt = (time.Time{})
 	if !e.p.busy() {
 		e.served()
 	}

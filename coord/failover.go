@@ -78,6 +78,8 @@ func race[T any](
 const (
 	// attemptTime limits each attempt if the context has no deadline.
 	attemptTime = 5 * time.Second
+	// blockedTime is how long a proxy may refuse a request whose context has no deadline.
+	blockedTime = 10 * time.Second
 	// refusedRounds is how often a request with a deadline tries all endpoints if none of them accepts connections.
 	// This takes about half a second.
 	refusedRounds = 5
@@ -86,7 +88,12 @@ const (
 
 // Do sends a request to one endpoint after another until one succeeds, an error is final, or ctx ends.
 func (c *Client) Do(ctx context.Context, r *Request) (*Answer, error) {
-	return c.failOver(ctx, r, r.hedge(), c.cfg.send)
+	send := c.cfg.send
+	// On a narrow link, a second copy of a large request would only delay the first.
+	if r.hedge() > 0 && c.cfg.finder.single() && !c.cfg.once && len(r.Body) < largeTransfer {
+		send = c.cfg.sendHedged
+	}
+	return c.failOver(ctx, r, r.hedge(), send)
 }
 
 // failOver is Do with another function for one attempt. If hedge is 0, one attempt runs at a time.
@@ -94,13 +101,13 @@ func (c *Client) failOver(
 	ctx context.Context, r *Request, hedge time.Duration, try func(context.Context, endpoint.Endpoint, *Request) (*Answer, error),
 ) (*Answer, error) {
 	set := c.cfg.finder
-	if hedge == 0 && len(set.configured) > 1 && set.unknown() {
+	if hedge == 0 && set.unsure(ctx) {
 		if err := c.findMember(ctx); err != nil {
 			return nil, err
 		}
 	}
-	seen := failures{proxy: c.cfg.proxy}
 	_, bounded := ctx.Deadline()
+	seen := failures{cfg: c.cfg, bounded: bounded}
 	for round := 1; ; round++ {
 		list := set.ranked()
 		send := func(ctx context.Context, i int) (*Answer, error) {
@@ -132,7 +139,7 @@ func (c *Client) failOver(
 // a request could wait long at an endpoint that accepts connections but never answers, and its outcome could be
 // unknown.
 func (c *Client) findMember(ctx context.Context) error {
-	_, err := c.Do(ctx, &Request{Method: "GET", Path: "/livez"})
+	_, err := c.Do(ctx, &Request{Method: "GET", Path: livePath})
 	if _, answered := err.(*Error); answered { // a proxy may forward only a part of the API
 		return nil
 	}
@@ -153,7 +160,9 @@ func share(ctx context.Context, n int) (context.Context, context.CancelFunc) {
 
 // failures has the errors of all attempts of one request.
 type failures struct {
-	proxy   func(endpoint.Endpoint) string
+	cfg     *config
+	bounded bool      // the request has a deadline
+	blocked time.Time // when a proxy first refused the request
 	last    map[endpoint.Endpoint]error
 	order   []endpoint.Endpoint
 	answer  *Error        // last error that an endpoint answered
@@ -166,6 +175,9 @@ type failures struct {
 func (f *failures) add(at endpoint.Endpoint, r *Request, err error) (retry bool) {
 	if f.last == nil {
 		f.last = map[endpoint.Endpoint]error{}
+	}
+	if twice, ok := err.(sentTwice); ok {
+		err, f.inDoubt = twice.error, true
 	}
 	_, known := f.last[at]
 	if !known {
@@ -182,6 +194,12 @@ func (f *failures) add(at endpoint.Endpoint, r *Request, err error) (retry bool)
 			f.pause = time.Second // members always send this time as Retry-After
 		}
 		retry = again == errcode.AtOnce || again == errcode.Later || e.Code == op.OutcomeUnknown
+		switch {
+		case e.Code == op.Unauthenticated:
+			retry = r.Path != livePath && f.cfg.awaitsToken()
+		case errors.Is(e, errBlocked):
+			retry = f.awaitsProxy(r)
+		}
 		retry = retry && (e.Outcome != Unknown || r.repeatable())
 		f.final = !retry
 		return retry
@@ -191,6 +209,15 @@ func (f *failures) add(at endpoint.Endpoint, r *Request, err error) (retry bool)
 	}
 	f.inDoubt = true
 	return r.repeatable()
+}
+
+// awaitsProxy records a proxy's refusal, and reports whether to try again. The proxy may block this
+// route on purpose, so a request must not wait for ever, and findMember not at all.
+func (f *failures) awaitsProxy(r *Request) bool {
+	if f.blocked.IsZero() {
+		f.blocked = time.Now()
+	}
+	return r.Path != livePath && (f.bounded || time.Since(f.blocked) < blockedTime)
 }
 
 // unconnected reports whether no endpoint has accepted a connection.
@@ -212,7 +239,7 @@ const longURL = 8 << 10
 func (f *failures) conclude(ctx context.Context, r *Request) error {
 	var reasons []string
 	for _, e := range f.order {
-		reasons = append(reasons, fmt.Sprintf("%s: %s%s", e, why(f.last[e]), f.proxy(e)))
+		reasons = append(reasons, fmt.Sprintf("%s: %s%s", e, why(f.last[e]), f.cfg.proxy(e)))
 	}
 	silent := strings.Join(reasons, "; ")
 	if n := len(r.Path) + len(r.Query.Encode()); f.inDoubt && n > longURL {

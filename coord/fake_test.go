@@ -138,6 +138,8 @@ func (l *fakeLink) read() ([]byte, error) {
 
 func (l *fakeLink) lacking() support.Lacking { return l.s.lacks }
 
+func (l *fakeLink) member() string { return l.addr }
+
 func (l *fakeLink) ping(time.Duration) error {
 	l.s.mu.Lock()
 	defer l.s.mu.Unlock()

@@ -13,6 +13,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -40,11 +41,15 @@ type config struct {
 
 	finder  *endpointSet
 	dial    func(ctx context.Context, t target, alive func(bytes int)) (transport, error)
-	http    *http.Client            // for Ask
-	sockets map[string]*http.Client // for Ask at Unix sockets, by path
+	http    *http.Client            // the model of each pool
+	sockets map[string]*http.Client // the same for Unix sockets, by path
 	once    bool                    // see WithSingleAttempt
 	float   func() float64
 	asleep  func() time.Duration // total time that the machine has slept; may be nil
+
+	pools   pools
+	redials redialBudget // of connections without an open session
+	reached atomic.Bool  // a member has served this client
 
 	outage   outageLog
 	counters *counters
@@ -57,6 +62,9 @@ type Option func(*config)
 // 7070. A name can have several addresses, and is resolved again for each attempt to connect. One reachable member is
 // enough. A URL may end in the path prefix of a proxy. "unix:PATH" is the administration socket in a member's data
 // directory.
+//
+// While DNS fails or is slow, the Client uses the last answer, for up to 10 minutes. A single
+// endpoint may be a load balancer.
 func WithEndpoints(endpoints ...string) Option {
 	return func(c *config) { c.endpoints = append(c.endpoints, endpoints...) }
 }
@@ -140,12 +148,13 @@ func newConfig(opts []Option) (*config, error) {
 	c.finder = &endpointSet{float: c.float, proxy: c.proxyOf}
 	if c.dialer == nil {
 		c.dialer = (&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 15 * time.Second}).DialContext
-		c.finder.lookup = net.DefaultResolver.LookupHost
+		c.finder.names = newNameCache(net.DefaultResolver.LookupHost)
 		if !c.ownProxy {
 			c.proxyFor, c.finder.orDirect = http.ProxyFromEnvironment, true
 		}
 	}
-	c.http = c.httpClient(c.dialer, c.proxyFor)
+	c.pools = pools{current: map[endpoint.Endpoint]*pool{}, probing: make(chan struct{}, 1)}
+	c.http = c.httpClient(c.dialPooled, c.proxyFor)
 	var errs []error
 	for _, s := range c.endpoints {
 		e, err := endpoint.Parse(s, c.tls != nil)

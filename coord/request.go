@@ -2,7 +2,6 @@ package coord
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -45,7 +44,9 @@ func (r *Request) repeatable() bool { return r.harmless() || r.Header.Get(idempo
 // request that has the same effect when it is repeated, and that waits for nothing itself, may be sent to two members.
 func (r *Request) hedge() time.Duration {
 	keyed := r.repeatable() && (strings.HasPrefix(r.Path, "/v1/nodes") || r.Path == "/v1/txn")
-	if (r.Method != http.MethodGet && !keyed) || r.Query.Has("wait") || r.Query.Has("since") || strings.HasPrefix(r.Path, "/v1/watch") {
+	renews := r.Harmless && strings.HasSuffix(r.Path, "/keepalive")
+	twice := r.Method == http.MethodGet || keyed || renews
+	if !twice || r.Query.Has("wait") || r.Query.Has("since") || strings.HasPrefix(r.Path, "/v1/watch") {
 		return 0
 	}
 	return hedgeDelay
@@ -122,6 +123,18 @@ func (c *config) begin(ctx context.Context, e endpoint.Endpoint, r *Request) (*h
 	default:
 		c.log.Error("a write went to an unsupported member", "error", tooOld)
 	}
+
+	// A response outside of the API, such as that of a probe, says nothing about the credentials.
+	inAPI, status := strings.HasPrefix(r.Path, "/v1/"), resp.StatusCode
+	isPage := strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html")
+	switch {
+	case !inAPI:
+	case servedBy(resp) != "" && (status < 400 || status == http.StatusNotFound):
+		c.accepted()
+	case status < 300 && isPage && c.passing(resp):
+		resp.Body.Close()
+		return nil, c.foreignError(e, resp)
+	}
 	return resp, nil
 }
 
@@ -142,8 +155,11 @@ func (c *config) transmit(ctx context.Context, e endpoint.Endpoint, r *Request) 
 		req.Header.Set(spec.PathHeader, r.Path)
 	}
 	req.Header.Set("User-Agent", clientName)
-	return roundTrip(cmp.Or(c.sockets[e.Socket], c.http), req)
+	return c.sendPooled(e, r, req)
 }
+
+// servedBy returns the name of the member that has sent a response, or "".
+func servedBy(resp *http.Response) string { return resp.Header.Get("Coord-Served-By") }
 
 func (c *config) exchange(ctx context.Context, e endpoint.Endpoint, r *Request) (*Answer, error) {
 	resp, err := c.begin(ctx, e, r)
@@ -168,9 +184,6 @@ func (c *config) exchange(ctx context.Context, e endpoint.Endpoint, r *Request) 
 
 // roundTrip is like http.Client.Do, but returns errNoConnection if the context ended before there was a connection.
 func roundTrip(client *http.Client, req *http.Request) (*http.Response, error) {
-	if req.Context().Err() != nil {
-		return nil, errNoConnection
-	}
 	var waits, connected atomic.Bool
 	trace := &httptrace.ClientTrace{
 		GetConn: func(string) { waits.Store(true) },
@@ -225,7 +238,7 @@ func (c *config) answerError(at endpoint.Endpoint, resp *http.Response, body []b
 	if p.Operation != "" {
 		e.Detail += " (" + p.Operation + ")"
 	}
-	if member := resp.Header.Get("Coord-Served-By"); member != "" && resp.StatusCode >= 500 {
+	if member := servedBy(resp); member != "" && resp.StatusCode >= 500 {
 		e.Detail += ", says " + member
 	}
 	return e
@@ -242,10 +255,25 @@ func failedChecks(body string) string {
 	return strings.Join(failed, "; ")
 }
 
+// errBlocked is the cause of an error if a proxy may have refused the request on purpose.
+var errBlocked = fmt.Errorf("blocked: %w", endpoint.Foreign)
+
 // foreignError returns an error for a response that isn't from a member. It may be from a proxy.
 func (c *config) foreignError(at endpoint.Endpoint, resp *http.Response) *Error {
 	e := op.Errorf(op.Unsupported, "%s answered %q, which is no response of coord's%s", at, resp.Status, c.proxy(at))
 	switch status := resp.StatusCode; {
+	case status == http.StatusTooManyRequests:
+		e.Code = op.RateLimited
+		e.WithCause(errBlocked)
+	case c.passing(resp):
+		e.Code = op.NoQuorum
+		e.WithCause(endpoint.Foreign)
+		if status < 500 {
+			e.WithCause(errBlocked)
+		}
+		if status/100 != 4 { // a proxy may have lost or replaced the member's response
+			e.Outcome = Unknown
+		}
 	case status == http.StatusBadRequest && resp.Request.Header.Get(spec.PathHeader) != "":
 		e.Detail += "; a proxy that decodes URLs can't pass this name on: see " + manual.Ref("docs/proxies.md")
 	case status == http.StatusUnauthorized:
@@ -261,13 +289,27 @@ func (c *config) foreignError(at endpoint.Endpoint, resp *http.Response) *Error 
 	case status == http.StatusRequestURITooLong || status == http.StatusRequestHeaderFieldsTooLarge:
 		e.Code = op.TooLarge
 		e.Detail += "; the URL or header is too long for a proxy, or for the member's option max-header-size"
-	case status >= 502 && status <= 504:
-		e.Code, e.Outcome = op.NoQuorum, Unknown // a proxy may have lost the member's response
-		e.WithCause(endpoint.Foreign)
 	case status >= 500:
 		e.Code, e.Outcome = op.Internal, Unknown
 	}
 	return e
+}
+
+// passing reports whether a response that isn't coord's is temporary. Once a member was reached,
+// the address is right, and a proxy's page only means that its routes are changing.
+func (c *config) passing(resp *http.Response) bool {
+	status := resp.StatusCode
+	switch status {
+	case http.StatusRequestTimeout, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		return true
+	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong, http.StatusRequestHeaderFieldsTooLarge:
+		return false
+	}
+
+	if servedBy(resp) != "" || c.once {
+		return false
+	}
+	return c.reached.Load() || (status >= 500 && status != http.StatusNotImplemented && status != http.StatusInsufficientStorage)
 }
 
 // proxy returns a note about the proxy of an endpoint for an error message, or "" if there is no proxy. Without the

@@ -17,7 +17,7 @@ const (
 	// clientSilence is how long a member may send nothing while a Client waits for it. Then the engine sends a ping, and after
 	// the same time without a response it closes the connection.
 	clientSilence = 5 * time.Second
-	// waitingSilence is the time after which the ping is sent if the engine waits for something, and has another member to go to.
+	// waitingSilence is the time after which the ping is sent if the engine waits for something, and may have another member to go to.
 	waitingSilence = 2 * time.Second
 	// pingTime is the least time that a ping may take before the engine tries another member.
 	pingTime = 500 * time.Millisecond
@@ -36,17 +36,20 @@ var (
 
 // vigil is what the engine knows about the responsiveness of its member. It is guarded by engine.mu.
 type vigil struct {
-	others   bool          // there are other addresses
+	others   bool          // a new connection may lead to another member
 	patience time.Duration // pingTime, or the duration of this connection's handshake if that is longer
 	probed   time.Time     // when the member was last sent a WebSocket ping
 	scouted  time.Time     // when the engine last began to try other members
 	quit     error         // why the engine has closed the connection; may be nil
-	better   string        // address of the member that has answered instead; "" for none
+	better   string        // address of a member with room for the watches; "" for none
+
+	spare     *contact    // on which another member has answered instead; may be nil
+	keepSpare func() bool // reports whether spare is still open, and keeps it so
 }
 
-// beginVigil is called for a new connection, with the addresses that were known before, and the duration of its handshake.
-func (e *engine) beginVigil(all []target, handshake time.Duration) {
-	others := e.cfg.finder.several() || slices.ContainsFunc(all, func(t target) bool { return t.addr != all[0].addr })
+// beginVigil is called for a new connection, with the duration of its handshake.
+func (e *engine) beginVigil(handshake time.Duration) {
+	others := e.cfg.finder.single() || len(e.cfg.finder.configured) > 1
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.vigil = vigil{others: others, patience: max(pingTime, handshake)}
@@ -124,36 +127,80 @@ func (e *engine) checkDoubt(now time.Time) (scout bool, next time.Time) {
 	return true, next
 }
 
-// scout closes the connection l if another member answers, and the doubt remains.
+// doubtRemains returns the doubt if it has applied since that time. The caller holds e.mu.
+func (e *engine) doubtRemains(since time.Time) (why error) {
+	if from, why := e.doubt(); !from.After(since) {
+		return why
+	}
+	return nil
+}
+
+// scout closes the connection l if another member answers, and the doubt remains. The engine then
+// uses the new connection, because a balancer could lead a further one to the silent member.
 func (e *engine) scout(ctx context.Context, l transport) {
 	e.mu.Lock()
-	at := e.failed
+	at, since := e.failed, e.scouted
 	e.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
-	defer cancel()
-	others := slices.DeleteFunc(e.cfg.finder.round(ctx, at), func(t target) bool { return t.addr == at })
-	dial := func(ctx context.Context, i int) (transport, error) { return e.dial(ctx, others[i], func(int) {}) }
-	better := ""
-	for a := range race(ctx, len(others), scoutDelay, dial, transport.close) {
-		if a.err == nil {
-			a.got.close()
-			better = others[a.i].addr
-			break
-		}
-	}
-	if better == "" || wakeup.Sleep(ctx, scoutDelay) != nil { // after a pause of this process, both responses arrive together
+	c := e.findOther(ctx, at, l.member(), since)
+	if c == nil {
 		return
 	}
+
+	// After a pause of this process, both responses arrive together. If l breaks meanwhile, c is
+	// needed all the more.
+	_ = wakeup.Sleep(ctx, scoutDelay)
 	e.mu.Lock()
-	from, why := e.doubt()
-	leave := why != nil && !from.After(e.scouted)
-	if leave {
-		e.quit, e.better = why, better
+	why := e.doubtRemains(since)
+	if why != nil {
+		unused, cancel := context.WithCancel(e.life)
+		time.AfterFunc(dialTime, cancel)
+		e.quit, e.spare = why, c
+		e.keepSpare = context.AfterFunc(unused, c.link.close)
 	}
 	e.mu.Unlock()
-	if leave {
-		l.close()
+
+	if why == nil {
+		c.link.close()
+		return
 	}
+	e.cfg.finder.avoid(at)
+	l.close()
+}
+
+// findOther returns a connection that doesn't lead to this member at this address, or nil.
+func (e *engine) findOther(ctx context.Context, at, member string, since time.Time) *contact {
+	d := e.newDials(ctx, e.cfg.finder.round(ctx, at), scoutDelay)
+	defer d.close()
+	d.needed = func() bool {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		return e.doubtRemains(since) != nil
+	}
+	if d.redial == nil || !d.budget.take() {
+		d.queue = slices.DeleteFunc(d.queue, func(t target) bool { return t.addr == at })
+	}
+
+	for c := d.next(); c != nil; c = d.next() {
+		switch {
+		case c.err != nil:
+		case c.to.addr == at && c.link.member() == member: // it is only slow
+			c.link.close()
+			d.stopRedials()
+		default:
+			return c
+		}
+	}
+	return nil
+}
+
+// takeSpare returns the connection that scout has found, or nil. The caller holds e.mu.
+func (e *engine) takeSpare() *contact {
+	c := e.spare
+	e.spare = nil
+	if c == nil || !e.keepSpare() {
+		return nil
+	}
+	return c
 }
 
 func later(a, b time.Time) time.Time {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -30,7 +31,8 @@ func WithTokenFile(name string) Option {
 // in use; if that happens at the first call, New and Dial fail.
 //
 // If members refuse the token of a Client that has been connected, it tries again with the newest one. A Session does so
-// until it expires. Calls and watches of the Client fail with ErrUnauthenticated after 10 s, and later ones try again.
+// until it expires. Calls and watches of the Client, Ask and the opening of a session fail with
+// ErrUnauthenticated after 10 s, and later ones try again.
 func WithTokenSource(source func() (string, error)) Option {
 	return func(c *config) { c.token, c.account = &tokenSource{read: source}, true }
 }
@@ -44,6 +46,8 @@ type tokenSource struct {
 
 	mu   sync.Mutex
 	last string
+
+	refused atomic.Pointer[time.Time] // when members began to refuse it; nil while they accept it
 }
 
 // get returns the newest token. With an error, that is the previous one: a file is empty while it is being written.
@@ -71,12 +75,33 @@ func (c *config) authorization() string {
 	return "Bearer " + token
 }
 
+// accepted records that a member has served the client, so its address and its token were right.
+func (c *config) accepted() {
+	c.reached.Store(true)
+	if c.token != nil {
+		c.token.refused.Store(nil)
+	}
+}
+
+// awaitsToken records a refusal of the token, and reports whether calls should wait for a new one.
+// They share the time, or a Keeper would start it again with each session.
+func (c *config) awaitsToken() bool {
+	if c.token == nil || !c.reached.Load() {
+		return false
+	}
+	c.token.refused.CompareAndSwap(nil, new(time.Now()))
+	since := c.token.refused.Load()
+	return since == nil || time.Since(*since) < tokenGrace
+}
+
 // tokenRefused handles a member's refusal of the token. Members refuse a token only after asking the leader, so only
 // another token can help.
 func (e *engine) tokenRefused(err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.cfg.token == nil || isOpen(e.joined) {
+	waits := e.cfg.awaitsToken()
+	opening := e.open != nil && isOpen(e.joined)
+	if e.cfg.token == nil || !e.cfg.reached.Load() || (opening && !waits) {
 		e.failLocked(err)
 		return
 	}
@@ -84,10 +109,7 @@ func (e *engine) tokenRefused(err error) {
 	e.lastErr = err
 	e.fallBehind(err)
 	e.cfg.outage.failed(e.cfg.log, slog.LevelWarn, notAccepted, "error", err)
-	switch {
-	case e.refusedAt.IsZero():
-		e.refusedAt = time.Now()
-	case e.open == nil && time.Since(e.refusedAt) >= tokenGrace:
+	if e.open == nil && !waits {
 		e.p.end(err)
 	}
 }

@@ -24,6 +24,7 @@ type transport interface {
 	read() ([]byte, error)                           // valid until the next read
 	ping(limit time.Duration) error                  // sends a WebSocket ping
 	lacking() support.Lacking                        // verbs that the member can't decode
+	member() string                                  // its name; "" if a proxy hides it
 	close()
 }
 
@@ -41,6 +42,7 @@ type socket struct {
 	ws    *websocket.Conn
 	buf   []byte
 	lacks support.Lacking
+	name  string
 }
 
 // dialWebSocket connects to a member. It calls alive whenever bytes arrive: a large message on a narrow link shows
@@ -100,7 +102,7 @@ func (c *config) dialWebSocket(ctx context.Context, t target, alive func(bytes i
 		go ws.WriteControl(websocket.PongMessage, []byte(data), time.Now().Add(pongTimeout))
 		return nil
 	})
-	return &socket{ws: ws, lacks: support.LackingIn(resp.Header.Get(support.VerbsHeader))}, nil
+	return &socket{ws: ws, name: servedBy(resp), lacks: support.LackingIn(resp.Header.Get(support.VerbsHeader))}, nil
 }
 
 // countedConn reports the bytes that it receives.
@@ -182,5 +184,7 @@ func readInto(b []byte, r io.Reader) ([]byte, error) {
 }
 
 func (s *socket) lacking() support.Lacking { return s.lacks }
+
+func (s *socket) member() string { return s.name }
 
 func (s *socket) close() { s.ws.Close() }

@@ -223,7 +223,7 @@ func (g *Globals) Dial(ctx context.Context, opts ...coord.Option) (*coord.Client
 func (g *Globals) ClientOptions() (opts []coord.Option) {
 	opts = append(opts, coord.WithTLS(g.tls.config))
 	switch {
-	case g.newToken != nil && (g.User == "" || g.password == ""):
+	case g.RereadsToken():
 		opts = append(opts, coord.WithTokenSource(g.newToken))
 	case g.User != "":
 		opts = append(opts, coord.WithBasicAuth(g.User, cmp.Or(g.password, g.token)))

@@ -51,6 +51,9 @@ func (g *Globals) prepareToken() (err error) {
 	return nil
 }
 
+// RereadsToken reports whether the token can be replaced while the command runs.
+func (g *Globals) RereadsToken() bool { return g.newToken != nil && (g.User == "" || g.password == "") }
+
 // contextToken reads the token of a context again. If the context has other endpoints than before, its token may belong
 // to another cluster, and must not be sent to this one.
 func contextToken(name string, endpoints []string) (string, error) {

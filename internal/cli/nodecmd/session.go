@@ -427,7 +427,10 @@ func (l *keptSession) keep(ctx context.Context) error {
 
 // over reports whether another attempt is useless.
 func (l *keptSession) over(err error) bool {
-	for _, code := range [...]op.Code{op.SessionExpired, op.NoSession, op.Unauthenticated, op.Denied} {
+	if errors.Is(err, coord.ErrUnauthenticated) && !l.a.RereadsToken() {
+		return true
+	}
+	for _, code := range [...]op.Code{op.SessionExpired, op.NoSession, op.Denied} {
 		if errors.Is(err, &op.Error{Code: code}) {
 			return true
 		}

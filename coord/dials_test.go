@@ -1,0 +1,199 @@
+package coord
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// balancer is one address in front of a fake service. Its methods are for the goroutine of the test.
+type balancer struct {
+	s *service
+
+	mu    sync.Mutex
+	links []*balancedLink
+	dials int
+	next  func(dial int) fate
+}
+
+// fate is what becomes of a new connection.
+type fate struct {
+	member    string
+	handshake time.Duration
+	mute      bool // it gets no response after the handshake
+	err       error
+}
+
+var deadMember = fate{handshake: time.Hour}
+
+type balancedLink struct {
+	transport
+	b *balancer
+	fate
+	pong time.Duration
+}
+
+func (l *balancedLink) member() string { return l.fate.member }
+
+func (l *balancedLink) state() balancedLink {
+	l.b.mu.Lock()
+	defer l.b.mu.Unlock()
+	return *l
+}
+
+func (l *balancedLink) write(m []byte, limit time.Duration) error {
+	if l.state().mute {
+		return nil
+	}
+	return l.transport.write(m, limit)
+}
+
+func (l *balancedLink) ping(limit time.Duration) error {
+	if now := l.state(); !now.mute {
+		time.AfterFunc(now.pong, func() { l.transport.ping(limit) })
+	}
+	return nil
+}
+
+func behindBalancer(t *testing.T) (*balancer, *Client) {
+	b := &balancer{s: newService(1), next: func(int) fate { return fate{member: "n1"} }}
+	c := b.s.client()
+	t.Cleanup(func() { c.Close() })
+	c.cfg.dial = b.dial
+	return b, c
+}
+
+func (b *balancer) dial(ctx context.Context, to target, alive func(int)) (transport, error) {
+	f := deadMember // learned endpoints are out of reach
+	b.mu.Lock()
+	if to.Host == "fake" {
+		b.dials++
+		f = b.next(b.dials)
+	}
+	b.mu.Unlock()
+
+	select {
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-time.After(f.handshake):
+	}
+	if f.err != nil {
+		return nil, f.err
+	}
+
+	inner, err := b.s.dial(ctx, to, alive)
+	l := &balancedLink{transport: inner, b: b, fate: f}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.links = append(b.links, l)
+	return l, err
+}
+
+// fault changes the open connections and the fate of new ones, which it counts from 1.
+func (b *balancer) fault(open func(*balancedLink), next func(dial int) fate) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, l := range b.links {
+		open(l)
+	}
+	b.dials, b.next = 0, next
+}
+
+func (b *balancer) dialed() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.dials
+}
+
+func muteLink(l *balancedLink) { l.mute = true }
+
+func watchRoot(t *testing.T, at *tree) {
+	go func() {
+		for range at.Watch(t.Context(), "/") {
+		}
+	}()
+	synctest.Wait()
+}
+
+// Whenever its member dies, a session gets nine dials before coord lock would stop its job. If one
+// of three members is dead, all of them fail once in 19,683 times.
+func TestBalancerWithDeadMember(t *testing.T) {
+	for i := range 48 {
+		synctest.Test(t, func(t *testing.T) {
+			b, c := behindBalancer(t)
+			s := must(c.Session(t.Context()))(t)
+			for j := range i % 2 * maxLearned {
+				c.cfg.finder.learn([]string{fmt.Sprint("pod", j)})
+			}
+			if i%4 < 2 {
+				watchRoot(t, &s.tree)
+			}
+			time.Sleep(time.Minute + time.Duration(i/4)*260*time.Millisecond + time.Millisecond)
+
+			b.fault(muteLink, func(dial int) fate {
+				if dial == 9 {
+					return fate{member: "n2"}
+				}
+				return deadMember
+			})
+			until := s.ValidUntil()
+			time.Sleep(time.Until(until) - s.TTL()/3)
+			if !s.ValidUntil().After(until) {
+				t.Errorf("case %d: the session isn't confirmed after %d dials, want it at the ninth", i, b.dialed())
+			}
+		})
+	}
+}
+
+func TestGreetingThatHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, c := behindBalancer(t)
+		s := must(c.Session(t.Context()))(t)
+		b.fault((*balancedLink).close, func(dial int) fate { return fate{mute: dial <= 3} })
+		time.Sleep(7 * time.Second)
+		if state := s.State(); state.Phase != Connected || b.dialed() != 4 {
+			t.Errorf("after %d dials the session is %+v, want it connected by the fourth", b.dialed(), state)
+		}
+
+		b.fault(func(*balancedLink) {}, func(int) fate { return fate{mute: true} })
+		ctx, cancel := context.WithTimeout(t.Context(), 9*time.Second)
+		defer cancel()
+		if _, err := c.Session(ctx); err == nil || b.dialed() != 1 {
+			t.Errorf("opening a session: %v after %d greetings, want only one, because each opens a session", err, b.dialed())
+		}
+	})
+}
+
+func TestDialsOfOneEndpoint(t *testing.T) {
+	cut := (*balancedLink).close
+	slow := func(l *balancedLink) { l.pong = 1200 * time.Millisecond }
+	for name, x := range map[string]struct {
+		open           func(*balancedLink)
+		next           fate
+		dials, reopens int // in five minutes
+	}{
+		"healthy":        {func(*balancedLink) {}, fate{}, 0, 0},
+		"slow member":    {slow, fate{member: "n1"}, 27, 0},
+		"slow link":      {slow, fate{member: "n2", handshake: 2400 * time.Millisecond}, 27, 0},
+		"slow handshake": {cut, fate{handshake: 2400 * time.Millisecond}, 3, 1},
+		"silent outage":  {muteLink, deadMember, 100, 0},
+		"refused":        {cut, fate{err: errDown}, 330, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b, c := behindBalancer(t)
+			watchRoot(t, &c.tree)
+			time.Sleep(time.Second)
+			b.fault(x.open, func(int) fate { return x.next })
+			time.Sleep(5 * time.Minute)
+
+			reopens := int(c.cfg.counters.connections.Load()) - 1
+			t.Logf("%s: %d dials", name, b.dialed())
+			if b.dialed() > x.dials || reopens != x.reopens {
+				t.Errorf("%s: %d dials and %d new connections, want at most %d, and %d", name, b.dialed(), reopens, x.dials, x.reopens)
+			}
+		})
+	}
+}
