@@ -22,6 +22,8 @@ const (
 	// returns after an outage.
 	redialBurst  = 12
 	redialRefill = 20 * time.Second
+	// redialReserve of them are only for a broken connection: a member is often slow before it dies.
+	redialReserve = 6
 )
 
 // redialBudget is a token bucket for additional dials. It is safe for concurrent use.
@@ -30,12 +32,15 @@ type redialBudget struct {
 	full time.Time // when all tokens are back
 }
 
-func (b *redialBudget) take() bool {
+func (b *redialBudget) take() bool { return b.takeAbove(0) }
+
+// takeAbove takes a token if reserve tokens remain.
+func (b *redialBudget) takeAbove(reserve int) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := time.Now()
 	full := later(b.full, now).Add(redialRefill)
-	if full.Sub(now) > redialBurst*redialRefill {
+	if full.Sub(now) > time.Duration(redialBurst-reserve)*redialRefill {
 		return false
 	}
 	b.full = full
@@ -63,10 +68,11 @@ type dials struct {
 	limit  time.Duration // of each handshake
 	needed func() bool   // whether another redial is of use
 
-	queue  []target
-	again  []target         // addresses of the only endpoint, for the next redials
-	redial <-chan time.Time // nil if there are none
-	budget *redialBudget
+	queue   []target
+	again   []target         // addresses of the only endpoint, for the next redials
+	redial  <-chan time.Time // nil if there are none
+	budget  *redialBudget
+	reserve int // of the budget
 
 	pending         []*contact // oldest first
 	dialed, greeted chan *contact
@@ -142,7 +148,7 @@ func (d *dials) dialFirst(list *[]target) bool {
 // dialAgain doesn't wait for learned endpoints, which may be out of reach from behind a balancer.
 func (d *dials) dialAgain() {
 	dueAnyway := len(d.queue) > 0 && !d.isLearned(d.queue[0])
-	if dueAnyway || !d.needed() || !d.budget.take() {
+	if dueAnyway || !d.needed() || !d.budget.takeAbove(d.reserve) {
 		return
 	}
 

@@ -148,6 +148,22 @@ func TestBalancerWithDeadMember(t *testing.T) {
 	}
 }
 
+func TestSlowMemberThatDies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, c := behindBalancer(t)
+		s := must(c.Session(t.Context()))(t)
+		watchRoot(t, &s.tree)
+		b.fault(func(l *balancedLink) { l.pong = 900 * time.Millisecond }, func(int) fate { return fate{member: "n1"} })
+		time.Sleep(5 * time.Minute)
+
+		b.fault(muteLink, func(int) fate { return deadMember })
+		time.Sleep(time.Until(s.ValidUntil()) - s.TTL()/6)
+		if b.dialed() < 7 {
+			t.Errorf("%d dials before the end of its grants, want at least 7", b.dialed())
+		}
+	})
+}
+
 func TestGreetingThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, c := behindBalancer(t)
@@ -176,8 +192,8 @@ func TestDialsOfOneEndpoint(t *testing.T) {
 		dials, reopens int // in five minutes
 	}{
 		"healthy":        {func(*balancedLink) {}, fate{}, 0, 0},
-		"slow member":    {slow, fate{member: "n1"}, 27, 0},
-		"slow link":      {slow, fate{member: "n2", handshake: 2400 * time.Millisecond}, 27, 0},
+		"slow member":    {slow, fate{member: "n1"}, 21, 0},
+		"slow link":      {slow, fate{member: "n2", handshake: 2400 * time.Millisecond}, 21, 0},
 		"slow handshake": {cut, fate{handshake: 2400 * time.Millisecond}, 3, 1},
 		"silent outage":  {muteLink, deadMember, 100, 0},
 		"refused":        {cut, fate{err: errDown}, 330, 0},

@@ -209,8 +209,8 @@ func TestRefusalsCostFewConnections(t *testing.T) {
 
 func TestTemporaryPages(t *testing.T) {
 	for status, want := range map[int][2]bool{ // at the start, and after a member was reached
-		408: {true, true}, 429: {true, true}, 500: {true, true}, 502: {true, true},
-		302: {false, true}, 401: {false, true}, 403: {false, true}, 404: {false, true}, 501: {false, true},
+		408: {true, true}, 429: {true, true}, 502: {true, true},
+		302: {false, true}, 401: {false, true}, 403: {false, true}, 404: {false, true}, 500: {false, true},
 		400: {}, 413: {}, 414: {}, 431: {},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -298,18 +298,14 @@ func (c *config) foreignError(at endpoint.Endpoint, resp *http.Response) *Error 
 // passing reports whether a response that isn't coord's is temporary. Once a member was reached,
 // the address is right, and a proxy's page only means that its routes are changing.
 func (c *config) passing(resp *http.Response) bool {
-	status := resp.StatusCode
-	switch status {
+	switch resp.StatusCode {
 	case http.StatusRequestTimeout, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		return true
 	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong, http.StatusRequestHeaderFieldsTooLarge:
 		return false
 	}
 
-	if servedBy(resp) != "" || c.once {
-		return false
-	}
-	return c.reached.Load() || (status >= 500 && status != http.StatusNotImplemented && status != http.StatusInsufficientStorage)
+	return c.reached.Load() && servedBy(resp) == "" && !c.once
 }
 
 // proxy returns a note about the proxy of an endpoint for an error message, or "" if there is no proxy. Without the

@@ -176,7 +176,8 @@ func (e *engine) findOther(ctx context.Context, at, member string, since time.Ti
 		defer e.mu.Unlock()
 		return e.doubtRemains(since) != nil
 	}
-	if d.redial == nil || !d.budget.take() {
+	d.reserve = redialReserve
+	if d.redial == nil || !d.budget.takeAbove(d.reserve) {
 		d.queue = slices.DeleteFunc(d.queue, func(t target) bool { return t.addr == at })
 	}
 
