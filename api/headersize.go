@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/frontend"
@@ -65,13 +66,14 @@ func (l meteringListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &meteredConn{Conn: c.(*frontend.Conn), s: l.s}, nil
+	return &meteredConn{Conn: c.(*frontend.Conn), s: l.s, accepted: time.Now()}, nil
 }
 
 // meteredConn counts a long header from its arrival to the end of its request.
 type meteredConn struct {
 	*frontend.Conn
 	s        *Server
+	accepted time.Time
 	inHeader atomic.Bool
 
 	mu    sync.Mutex

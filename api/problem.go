@@ -61,6 +61,9 @@ func (c *call) writeProblem(err error) op.Code {
 	if p.RetryAfter > 0 {
 		h.Set("Retry-After", strconv.Itoa(p.RetryAfter))
 	}
+	if p.Status == http.StatusServiceUnavailable || p.Status == http.StatusGatewayTimeout {
+		c.closeIfStale()
+	}
 	if p.Status == http.StatusUnauthorized {
 		h.Set("WWW-Authenticate", `Basic realm="coord", charset="UTF-8"`)
 		if c.s.guard.Current().HasAccounts() {

@@ -25,20 +25,17 @@ func isVital(rt *route) bool {
 	return rt.unthrottled || slices.Contains(families, rt.name) || slices.Contains(others, rt.spec)
 }
 
-// refusalKey is the key of frontend.Conn.Refusal in a connection's context.
-type refusalKey struct{}
-
 // checkPlace ends a connection that has only a spare place, and refuses its request unless that is vital.
 func (c *call) checkPlace() error {
-	refusal, spare := c.r.Context().Value(refusalKey{}).(error)
-	if !spare {
+	conn, ok := c.r.Context().Value(connKey{}).(*meteredConn)
+	if !ok || conn.Refusal == nil {
 		return nil
 	}
 	c.setHeader("Connection", "close")
 	if c.checksHealth() || c.selectsVital() {
 		return nil
 	}
-	return refusal
+	return conn.Refusal
 }
 
 // selectsVital reports whether the route is vital, or the variant of it that the query selects, such as ?quota. It is for the time

@@ -13,4 +13,10 @@ var leavingBugs = []bug{
 	{"zk-stalls-add-up", "a short stall disconnects ZooKeeper's clients if there was one before", []edit{
 		{"internal/front/zk/server.go", `s.staleAt = 0`, ``},
 	}, "internal/front/zk:TestStaleMemberLetsClientsGo"},
+	{"stale-keeps-connection", "a client behind a TCP balancer stays at a stale member", []edit{
+		{"api/problem.go", `c.closeIfStale()`, ``},
+	}, "api:TestStaleClosesConnection"},
+	{"stale-closes-new-connection", "without a quorum, each retry costs a handshake", []edit{
+		{"api/staleconn.go", `>= age`, `>= 0*age`},
+	}, "api:TestStaleClosesConnection"},
 }
