@@ -17,12 +17,13 @@ func (h *History) Subscribe(f Filter, from op.Zxid) (*Stream, error) {
 	if rules.hides(&f) {
 		return nil, &op.Error{Code: op.Denied, Path: f.Path}
 	}
+	key := keyOf(f.Path)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err := h.admit(from); err != nil {
 		return nil, err
 	}
-	s := &Stream{h: h, filter: f, rules: rules, ready: make(chan struct{}, 1)}
+	s := &Stream{h: h, filter: f, key: key, rules: rules, ready: make(chan struct{}, 1)}
 	h.index.add(s)
 	h.streams[f.Scope]++
 	h.behind++
@@ -65,7 +66,7 @@ func (h *History) seek(s *Stream) (*page, op.Zxid, error) {
 	case s.next >= h.packed.first:
 		return h.openPage(), s.next - 1, nil
 	}
-	return h.page(h.chunks.covering(s.next)), s.next - 1, nil
+	return h.pageFor(s, h.chunks.covering(s.next)), s.next - 1, nil
 }
 
 // markGone records that the stream needs events that are no longer stored.

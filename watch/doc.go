@@ -41,6 +41,9 @@
 // oldest chunks are deleted. They are also deleted if all chunks together exceed the total limit. Deletion removes
 // whole chunks, always the oldest first.
 //
+// A stream that is behind skips the chunks in which nothing that it covers has changed (summary.go).
+// So many quiet streams that resume together unpack each chunk only once.
+//
 // # Limitations
 //
 //   - An event says that a node has changed, but doesn't include its data.

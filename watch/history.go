@@ -52,6 +52,8 @@ type History struct {
 	streams [numScopes]int
 	behind  int
 	gone    uint64
+
+	summaries summaries
 }
 
 // New returns an empty History that begins after the zxid start. Positions below floor get cluster_changed. The
@@ -69,6 +71,7 @@ func (h *History) start(c chunks, upTo op.Zxid) {
 	h.chunks, h.current = c, upTo
 	h.open, h.pages = nil, nil
 	h.latest = nil
+	h.summaries = summaries{of: make(map[span]*summary)}
 	h.packed.reset(upTo + 1)
 	h.trim()
 }
@@ -132,7 +135,7 @@ func (h *History) seal(last op.Zxid) {
 	c := h.packed.seal(h.chunks.nextSeq(), last)
 	h.chunks.push(c)
 	if h.wanted || h.behind > 0 {
-		h.pages.put(&page{seq: c.Seq, last: last, events: loaded(h.open)})
+		h.pages.put(&page{seq: c.Seq, first: c.First, last: last, events: loaded(h.open)})
 		h.open = make([]op.Event, 0, len(h.open))
 	}
 	clear(h.open)

@@ -15,14 +15,18 @@ type Archive interface {
 }
 
 // maxPages is the number of unpacked chunks in memory, which streams that read the same part of the history share. An
-// unpacked chunk uses about three times its packed size.
-const maxPages = 8
+// unpacked chunk uses about three times its packed size. With fewer than one call of Take reads,
+// streams that take turns would each unpack all chunks again.
+const maxPages = takeChunks + 2
 
 // page is a part of the history for readers. Its events are loaded at the first call, once for all readers.
 type page struct {
-	seq    uint64 // of the chunk; 0 for the open chunk
+	seq    uint64  // of the chunk; 0 for the open chunk, and for summary.blank
+	first  op.Zxid // only set with seq
 	last   op.Zxid
 	events func() ([]op.Event, error)
+
+	summarized sync.Once
 }
 
 func loaded(events []op.Event) func() ([]op.Event, error) {
@@ -68,7 +72,7 @@ func (h *History) page(c Chunk) *page {
 	if found := h.pages.get(c.Seq); found != nil {
 		return found
 	}
-	fresh := &page{seq: c.Seq, last: c.Last, events: sync.OnceValues(func() ([]op.Event, error) { return h.read(c) })}
+	fresh := &page{seq: c.Seq, first: c.First, last: c.Last, events: sync.OnceValues(func() ([]op.Event, error) { return h.read(c) })}
 	h.pages.put(fresh)
 	return fresh
 }

@@ -472,20 +472,21 @@ func TestPagesAreShared(t *testing.T) {
 	if d.reads != 1 {
 		t.Errorf("%d reads of one chunk", d.reads)
 	}
+	const chunks = maxPages + 3
 	read := func(at op.Zxid) {
 		if events, _, err := subscribe(t, h, everything, at-1).Take(1); err != nil || events[0].Zxid != at {
 			t.Error(brief(events), err)
 		}
 	}
-	for z := op.Zxid(2); z < 12; z++ {
+	for z := op.Zxid(2); z <= chunks; z++ {
 		read(1)
 		read(z)
 	}
-	for z := op.Zxid(11); z > 11-maxPages+1; z-- {
+	for z := op.Zxid(chunks); z > chunks-maxPages+1; z-- {
 		read(z)
 	}
-	if d.reads != 11 || len(h.pages) != maxPages {
-		t.Errorf("%d reads of 11 chunks, %d pages", d.reads, len(h.pages))
+	if d.reads != chunks || len(h.pages) != maxPages {
+		t.Errorf("%d reads of %d chunks, %d pages", d.reads, chunks, len(h.pages))
 	}
 }
 

@@ -24,6 +24,7 @@ const (
 type Stream struct {
 	h      *History
 	filter Filter
+	key    uint32 // of the filter's path in a summary
 	ready  chan struct{}
 	rules  *ruleSet // those of the last events; used only by the reader
 
@@ -77,7 +78,11 @@ func (s *Stream) Take(maxEvents int) (events []op.Event, pos op.Zxid, err error)
 			return s.taken(events, pos, s.h.unreadable(s, seg, err))
 		}
 		var next op.Zxid
+		had := len(events)
 		events, next, err = s.pick(events, all, pos+1, seg.last+1, maxEvents)
+		if len(events) == had {
+			s.h.readInVain(seg, all)
+		}
 		pos = next - 1
 		waits := s.h.advance(s, next)
 		if err != nil || len(events) >= maxEvents || waits {
