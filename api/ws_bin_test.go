@@ -111,12 +111,14 @@ func TestWebSocketOutcomes(t *testing.T) {
 		}
 		f.m.tell(func() { f.m.refuse = op.Errorf(op.NoLeader, "for now") })
 		ask(&frame.Write{ID: 2, Seq: 1, Op: sequence("/a-")}, op.NoLeader, op.Refused)
-		ask(&frame.Write{ID: 3, Seq: 1, Op: sequence("/a-")}, op.NoLeader, op.Unknown) // the first copy may have been forwarded
+		ask(&frame.Write{ID: 3, Seq: 1, Op: sequence("/a-")}, op.NoLeader, op.Refused) // a refused copy never takes effect
 		ask(&frame.Write{ID: 4, Op: sequence("/b-")}, op.NoLeader, op.Refused)
 		ask(&frame.Write{ID: 5, Key: "k", Op: sequence("/b-")}, op.NoLeader, op.Unknown) // another member may have received it before
 		f.m.tell(func() { f.m.refuse, f.m.silent = nil, true })
 		ask(&frame.Write{ID: 6, Seq: 1, Op: sequence("/a-")}, op.OutcomeUnknown, op.Unknown)
-		f.m.tell(func() { f.m.silent = false })
+		f.m.tell(func() { f.m.refuse, f.m.silent = op.Errorf(op.NoLeader, "for now"), false })
+		ask(&frame.Write{ID: 6, Seq: 1, Op: sequence("/a-")}, op.NoLeader, op.Unknown) // the last copy may have been forwarded
+		f.m.tell(func() { f.m.refuse = nil })
 		b.send(&frame.Write{ID: 7, Seq: 1, Op: sequence("/a-")})
 		if res := next[*frame.Reply](b).Result; res.Path != "/a-0000000000" {
 			t.Errorf("got %+v", res)

@@ -126,7 +126,7 @@ func (c *conn) greet(f *frame.Hello) (*frame.Welcome, error) {
 	c.session.Open(info.ID, info.Epoch, w.TTL, c.s.uptime())
 	c.mu.Unlock()
 	// Lower numbers were used on earlier connections, so a write with one of them is a repetition.
-	c.session.seq = info.NextSeq - 1
+	c.session.seq.used.Store(info.NextSeq - 1)
 	if f.Resume != nil {
 		c.session.resumedAt = res.Zxid
 		c.session.unsureUntil = c.s.uptime() + w.TTL

@@ -47,6 +47,7 @@ type request struct {
 	msg     *message
 	bytes   int64              // counted in requests.held
 	repeat  bool               // the request may be a retry, so an earlier copy may have taken effect
+	seq     uint64             // of a write that was submitted; otherwise 0
 	abandon func() bool        // gives the request up; guarded by conn.mu; nil if it can't be given up
 	watch   *subscription      // the watch to start
 	parked  bool               // an await that has waited; it no longer counts in requests.count
@@ -314,7 +315,7 @@ func (r *request) endable() bool {
 func (r *request) withoutAnswer() *request {
 	return &request{
 		frame: r.frame, op: r.op, start: r.start, parked: r.parked, active: r.active, shared: r.shared, msg: r.msg, bytes: r.bytes,
-		repeat: r.repeat, watch: r.watch, audit: r.audit,
+		repeat: r.repeat, seq: r.seq, watch: r.watch, audit: r.audit,
 	}
 }
 

@@ -18,8 +18,9 @@ import (
 type session struct {
 	liveness.Session // guarded by conn.mu, except for ID and Epoch, which hello sets before anything else uses them
 
+	seq sequence
+
 	// Only the reader uses these.
-	seq         uint64        // the highest sequence number that was sent to a leader
 	resumedAt   op.Zxid       // of the attachment; 0 if the connection has opened the session
 	unsureUntil time.Duration // until then, the client may not know what it lost before it resumed
 	unfollow    func()        // ends the calls of sessionChanged; nil without a session

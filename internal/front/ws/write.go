@@ -28,7 +28,7 @@ func (c *conn) startWrite(r *request, w *frame.Write) {
 		req.Seq = w.Seq
 		req.Ack = w.Ack
 		req.Epoch = c.session.Epoch()
-		r.repeat = w.Seq <= c.session.seq
+		r.repeat = c.session.seq.repeats(w.Seq)
 	case w.Key != "":
 		req.Key = c.idempotencyKey(frontend.Principal(c.session.ID(), c.who().Auth), w)
 		r.repeat = true // this member can't know whether the key was used before
@@ -43,7 +43,10 @@ func (c *conn) startWrite(r *request, w *frame.Write) {
 	}
 	c.s.guard.Charge(c.who(), access.Writes(w.Op))
 	// After Throttle: a number that was refused here has reached no leader, so its retry is no repetition.
-	c.session.seq = max(c.session.seq, w.Seq)
+	if w.Seq != 0 {
+		r.seq = w.Seq
+		c.session.seq.submit(w.Seq)
+	}
 	c.doLater(r, req)
 }
 
@@ -161,6 +164,9 @@ func (r *request) result() *op.Result {
 func (c *conn) appendWritten(r *request) error {
 	res := r.result()
 	r.audit.End(res)
+	if r.seq != 0 {
+		c.session.seq.answer(r.seq, res.Err)
+	}
 	res = handler.NameLimit(c.s.backend, c.who(), r.op, res)
 	if res.Err != nil && r.repeat && res.Err.Outcome == op.Refused {
 		e := *res.Err // an earlier copy may have taken effect

@@ -51,3 +51,44 @@ func TestWriteAnsweredWhileSubmitted(t *testing.T) {
 		}
 	})
 }
+
+// scriptedMember answers a write as its path says.
+type scriptedMember struct{ emptyMember }
+
+func (scriptedMember) NewSubmitter(done func(*op.Result)) frontend.Submitter {
+	return func(r op.Request) func() bool {
+		switch r.Op.(*op.Create).Path {
+		case "/done":
+			done(&op.Result{})
+		case "/refused":
+			done(&op.Result{Err: op.Errorf(op.NoSpace, "full")})
+		case "/unknown":
+			done(&op.Result{Err: &op.Error{Code: op.OutcomeUnknown, Outcome: op.Unknown}})
+		}
+		return func() bool { return false }
+	}
+}
+
+// A refusal has an unknown outcome only if an earlier write with its number may have taken effect.
+func TestRefusalOfReusedNumber(t *testing.T) {
+	for first, want := range map[string]op.Outcome{
+		"/refused": op.Refused, "/done": op.Unknown, "/unknown": op.Unknown, "/pending": op.Unknown, "/timed-out": op.Unknown,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c, client := connectInMemory(t)
+			synctest.Wait()
+			c.s.backend = scriptedMember{}
+			client.send(&frame.Write{ID: 2, Seq: 1, Op: &op.Create{Path: first}})
+			if first != "/pending" {
+				client.next()
+			}
+
+			for id := range uint64(2) {
+				client.send(&frame.Write{ID: 3 + id, Seq: 1, Op: &op.Create{Path: "/refused"}})
+				if got := client.next().(*frame.Reply).Result.Err.Outcome; got != want {
+					t.Errorf("after %s, refusal %d has the outcome %v, want %v", first, id, got, want)
+				}
+			}
+		})
+	}
+}
