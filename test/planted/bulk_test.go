@@ -21,5 +21,11 @@ func init() {
 		{"bulk-overfills-window", "a session sends more writes than the cluster stores responses for", []edit{
 			{"coord/holdback.go", `p.stored += sign * c.cost.answer`, ``},
 		}, "coord"},
+		{"replay-delays-pong", "a confirmation waits for all watches that are catching up", []edit{
+			{"internal/front/ws/replay.go", `if !w.replays {`, `if true {`},
+		}, "internal/front/ws"},
+		{"replay-hides-loss", "a holder's watch waits for other replays, while confirmations don't", []edit{
+			{"internal/front/ws/watch.go", `w.replays = !w.ofHolder()`, `w.replays = true`},
+		}, "internal/front/ws"},
 	}...)
 }

@@ -78,6 +78,7 @@ func (c *conn) beginAwait(w *subscription) {
 		c.finishWith(w.await, err)
 	default:
 		w.stream, w.gauge = stream, c.s.metrics.WatchBegan(w.filter.Scope)
+		w.replays = true
 		// From here on the await may wait for any time, so it must neither time out nor hold up the connection's other
 		// requests.
 		if c.park(w.await) {

@@ -34,6 +34,8 @@ type batch struct {
 	postponed  int // number of requests in backlog
 	pongs      heldPongs
 
+	replays []*subscription // those that wait for their turn
+
 	unhold  func() // ends the hold of the states that the answers read; nil until something large is sent
 	heldFor int    // number of postponed requests that the hold must outlast
 

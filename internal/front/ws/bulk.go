@@ -82,10 +82,9 @@ func (c *conn) newsFirst(q *queue) error {
 		return nil
 	}
 
-	// A Go holder watches a few types, without data. A second turn in this queue does no harm.
+	// A second turn in this queue does no harm.
 	for _, w := range q.ready {
-		ofHolder := !w.data && w.state == nil && w.filter.Types != 0 && w.filter.Types != watch.Copy
-		if ofHolder && !w.postponed && w.await == nil {
+		if w.ofHolder() && !w.postponed {
 			if err := c.deliver(w); err != nil {
 				return err
 			}

@@ -9,9 +9,11 @@
 //	input.go    reads messages, and decodes them into frames
 //	hello.go    handles the first frame, which may open or resume a session
 //	request.go  keeps the requests in progress within their limits; read.go and write.go start and answer them
+//	sequence.go tells a repeated write from one that takes the number of a refused write
 //	output.go   queues what is ready, and decides who sends it; batch.go encodes and writes it
 //	bulk.go     lets pings and other small messages pass a long download; heldpongs.go says when not
 //	watch.go    keeps the watches, and delivers their events; await.go is a read that waits for one event
+//	replay.go   lets all other output pass the watches that are catching up
 //	recipes.go  runs locks, elections and services for JSON clients, with participant.go
 //	session.go  sends keep-alives and answers pings, by the rules of package liveness
 //	sweep.go    finds timeouts and due work; stale.go sends clients to other members

@@ -63,7 +63,7 @@ func (c *conn) noteLosses() {
 // wokenWithData returns how many watches have events that are postponed, or are about to be.
 func (c *conn) wokenWithData() int {
 	n := len(c.out.woken)
-	for _, w := range c.out.rest.ready {
+	for _, w := range slices.Concat(c.out.rest.ready, c.out.replays) {
 		if !w.postponed && c.coversMuch(w) {
 			n++
 		}

@@ -43,6 +43,8 @@ type subscription struct {
 	// Used only by the sender.
 	begun     bool // beginAwait was called
 	postponed bool // in the backlog
+	replays   bool // it is catching up; see replay.go
+	inLine    bool // in batch.replays
 
 	id     uint64
 	stream *watch.Stream // nil before the watch has started
@@ -54,6 +56,11 @@ type subscription struct {
 	live   op.Zxid       // events after it are new, not replayed
 	rest   []op.Event    // taken from the stream, and too much for the last message
 	end    op.Zxid       // the zxid of the stream after rest
+}
+
+// ofHolder reports whether the watch may be that of a Go holder: one of a few types, without data.
+func (w *subscription) ofHolder() bool {
+	return !w.data && w.state == nil && w.await == nil && w.filter.Types != 0 && w.filter.Types != watch.Copy
 }
 
 // startWatch adds the watch, and waits for the state at which it starts.
@@ -221,6 +228,7 @@ func (c *conn) open(w *subscription, v *fsm.View, f *frame.Watch) (err error) {
 	w.live = w.pos
 	if f.Start == frame.FromSince {
 		w.pos = f.Since
+		w.replays = !w.ofHolder()
 	}
 	w.told = w.pos
 	if f.Start == frame.FromInitial {
@@ -262,9 +270,12 @@ func (c *conn) deliverAll(q *queue) error {
 	for len(q.ready) > 0 {
 		w := q.ready[0]
 		q.ready = q.ready[1:]
-		if err := c.deliverOrPostpone(w); err != nil {
+		if err := c.deliverInTurn(w); err != nil {
 			return err
 		}
+	}
+	if err := c.replay(); err != nil {
+		return err
 	}
 	if q.bookmarks {
 		return c.sendBookmarks()
@@ -432,7 +443,7 @@ func (c *conn) sendBookmarks() error {
 			continue
 		}
 		// A bookmark says that all events up to it were sent. This sends any that are left, and advances w.pos.
-		if err := c.deliverOrPostpone(w); err != nil {
+		if err := c.deliverInTurn(w); err != nil {
 			return err
 		}
 		if w.stream == nil || w.await != nil || w.pos <= w.told {
