@@ -45,7 +45,6 @@ type engine struct {
 	joined   chan struct{} // closed at the first connection
 	demand   int           // number of callers that wait for joined
 	pinged   time.Time     // when the session's last keep-alive was sent
-	held     time.Time     // no requests are sent before this time, because one was refused
 	leaving  time.Time     // deadline for leaving a member that has sent Goaway; otherwise zero
 	failures int           // number of failures since the last response
 	lastErr  error         // the last connection error
@@ -136,7 +135,6 @@ func (e *engine) attach(l transport, t target, w *frame.Welcome, sent time.Time)
 	sent = sent.Add(-e.wakeUp())
 	e.link = l
 	e.leaving = time.Time{}
-	e.held = time.Time{}
 	e.search = search{next: e.search.next, pause: e.search.pause}
 	e.cfg.counters.connections.Add(1)
 	e.failed = t.addr // tried last after this connection breaks

@@ -51,6 +51,9 @@ type service struct {
 	writeTime      time.Duration // how long the response to a write takes
 	asleep         atomic.Int64  // for how long the client's machine has slept
 
+	busyFor  string // requests for this path are refused
+	refusals int    // of those requests
+
 	// What goes wrong, in percent of the requests.
 	cutBefore, cutAfter, refuse, refuseBye, unknown, lag int
 }
@@ -203,6 +206,9 @@ func (s *service) handle(l *fakeLink, f frame.Frame) {
 	if l.isGone() {
 		return
 	}
+	if s.refuseBusy(l, f) {
+		return
+	}
 	switch f := f.(type) {
 	case *frame.Hello:
 		s.hello(l, f)
@@ -243,6 +249,31 @@ func (s *service) handle(l *fakeLink, f frame.Frame) {
 		}
 		l.send(&frame.Reply{ID: f.ID, Result: &op.Result{}})
 	}
+}
+
+// refuseBusy refuses a request for s.busyFor, and reports whether it has.
+func (s *service) refuseBusy(l *fakeLink, f frame.Frame) bool {
+	var path string
+	var refusal frame.Frame
+	res := &op.Result{Err: op.Errorf(op.Overloaded, "busy")}
+	switch f := f.(type) {
+	case *frame.Watch:
+		path, refusal = f.Path, &frame.Failed{ID: f.ID, Err: res.Err}
+	case *frame.Read:
+		path, refusal = pathOf(f.Op), &frame.Reply{ID: f.ID, Result: res}
+	case *frame.Write:
+		path, refusal = pathOf(f.Op), &frame.Reply{ID: f.ID, Result: res}
+		if f.Key != "" {
+			res.Err.Outcome = op.Unknown
+		}
+	}
+	if path == "" || path != s.busyFor {
+		return false
+	}
+
+	s.refusals++
+	l.send(refusal)
+	return true
 }
 
 func (s *service) hello(l *fakeLink, f *frame.Hello) {

@@ -13,14 +13,17 @@ import (
 type lane uint8
 
 const (
-	plainLane  lane = iota // all requests of a Client, and the other reads of a session
-	recipeLane             // reads of a session's recipes, which find out whether a lock is lost
-	keyedLane              // writes of a session with an idempotency key
+	plainLane   lane = iota // all requests of a Client, and the other reads of a session
+	recipeLane              // reads of a session's recipes, which find out whether a lock is lost
+	keyedLane               // writes of a session with an idempotency key
+	restingLane             // refused requests of the other lanes, until their pause ends
 	lanes
 )
 
 func (p *pipeline) laneOf(c *call) lane {
 	switch {
+	case c.resting:
+		return restingLane
 	case p.session && c.ofRecipe:
 		return recipeLane
 	case p.session && c.read == nil:
@@ -46,7 +49,7 @@ func (p *pipeline) nextLane() bool {
 // mayTake reports whether the first request of a lane may be sent.
 func (p *pipeline) mayTake(l lane) bool {
 	switch {
-	case len(p.free[l]) == 0 || p.inFlight() >= p.room:
+	case l == restingLane || len(p.free[l]) == 0 || p.inFlight() >= p.room:
 		return false
 	case !p.session || l == recipeLane:
 		return true
@@ -58,7 +61,8 @@ func (p *pipeline) mayTake(l lane) bool {
 
 // mayTakeOrdered reports whether the next ordered request may be sent.
 func (p *pipeline) mayTakeOrdered() bool {
-	if p.sent == len(p.ordered) || p.refused || p.sent >= p.window || p.inFlight() >= p.room {
+	refused := p.refused || p.rests.ordered.active
+	if p.sent == len(p.ordered) || refused || p.sent >= p.window || p.inFlight() >= p.room {
 		return false
 	}
 

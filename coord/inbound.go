@@ -101,8 +101,6 @@ func (e *engine) follow(v verdict, r *op.Result) error {
 		}
 		return nil // after Goaway, further responses may say that writes had no effect
 	case pause:
-		e.failures++
-		e.held = time.Now().Add(backoff(e.failures, backoffCap, e.cfg.float))
 		return nil
 	}
 	e.failures = 0
@@ -196,6 +194,7 @@ func (e *engine) dropWatch(s *subscription) {
 	}
 	delete(e.p.paused, s)
 	e.p.waiting = slices.DeleteFunc(e.p.waiting, func(x *subscription) bool { return x == s })
+	e.p.resting = slices.DeleteFunc(e.p.resting, func(x *subscription) bool { return x == s })
 	e.signal()
 }
 
@@ -219,7 +218,6 @@ func (e *engine) endWatch(s *subscription, pos op.Zxid, err *op.Error) {
 		s.pos = max(s.pos, pos)
 	}
 	s.detached()
-	e.p.waiting = append(e.p.waiting, s)
-	e.failures++
-	e.held = time.Now().Add(backoff(e.failures, backoffCap, e.cfg.float))
+	e.p.resting = append(e.p.resting, s)
+	e.p.rests.watches.refuse()
 }

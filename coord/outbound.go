@@ -101,10 +101,7 @@ func (e *engine) outgoing(b []byte, scout, search func()) (message []byte, probe
 		return b, probe, wait
 	}
 
-	if now.Before(e.held) {
-		until(e.held)
-		return b, probe, wait
-	}
+	e.p.advanceRests(now, e.cfg.float, until)
 	return e.p.take(b, batchBytes), probe, wait
 }
 

@@ -40,8 +40,11 @@ type pipeline struct {
 
 	subs    map[uint64]*subscription // active or requested on this connection, by ID
 	waiting []*subscription          // to be requested
+	resting []*subscription          // refused, and to be requested after a pause
 	paused  map[*subscription]bool   // ended at the server because their buffers are full
 	unwatch []uint64                 // IDs of watches and writes to be ended on this connection
+
+	rests rests
 
 	// See holdback.go.
 	abandoned     map[uint64]*call // left calls without a response, so the member still counts them
@@ -75,6 +78,8 @@ type call struct {
 	read        *op.ReadOptions // nil for a write
 	maybeLogged bool            // may be in a member's log: it was sent and not refused
 	orphan      bool            // the caller no longer waits
+	resting     bool            // in restingLane
+	retried     bool            // it has been there
 	refusal     *op.Error       // of an ordered request, while those sent after it are unanswered
 	done        chan answer     // has a buffer of one, so that finish never blocks
 }
@@ -99,7 +104,7 @@ func (p *pipeline) id() uint64 {
 
 // busy reports whether there are unanswered requests or watches.
 func (p *pipeline) busy() bool {
-	return len(p.ordered)+p.queued()+len(p.calls)+len(p.subs)+len(p.waiting) > 0
+	return len(p.ordered)+p.queued()+len(p.calls)+len(p.subs)+len(p.waiting)+len(p.resting) > 0
 }
 
 // idle reports whether no response is expected on this connection.
@@ -162,6 +167,9 @@ func (p *pipeline) abandon(c *call) (unknown bool) {
 		p.abandoned[c.id] = c
 	}
 	p.forget(c)
+	if c.ordered && len(p.ordered) == 0 { // the next write isn't behind a refused one
+		p.rests.ordered = rest{}
+	}
 	return unknown
 }
 
@@ -199,7 +207,7 @@ func (p *pipeline) take(b []byte, bytes int) []byte {
 		b = p.sendOrdered(b, p.ordered[p.sent])
 	}
 	// Last, because the end of the session would fail the requests that are still open.
-	if p.bye != nil && p.bye.id == 0 && len(p.ordered)+p.queued()+len(p.calls) == 0 {
+	if p.bye != nil && p.bye.id == 0 && !p.rests.ordered.active && len(p.ordered)+p.queued()+len(p.calls) == 0 {
 		if p.drained != nil {
 			p.drained()
 			return b
@@ -279,7 +287,7 @@ type verdict uint8
 
 const (
 	fine  verdict = iota
-	pause         // a request was refused and can be retried: wait a little before sending more
+	pause         // a request was refused, and is sent again after a pause; see rest.go
 	move          // continue on another connection: this member can't serve now, or an outcome must be determined
 )
 
@@ -304,15 +312,20 @@ func (p *pipeline) reply(f *frame.Reply) verdict {
 		return p.replyOrdered(c, f)
 	case c == p.bye && err != nil && (transient(err.Code) || err.Outcome == op.Unknown || behind(err.Code)):
 		c.id = 0 // take sends it again; it isn't a write, and must not get into free
+		p.rests.ordered.refuse()
 		return again(err)
 	case err != nil && transient(err.Code) && (err.Outcome == op.Refused || c.read != nil):
 		c.id, c.maybeLogged = 0, c.maybeLogged && c.key != "" // an earlier attempt with this key may have taken effect
-		p.enqueue(c)
+		p.retry(c)
 		return again(err)
 	case err != nil && err.Outcome == op.Unknown && c.key != "" && !lasting(err.Code):
 		c.id = 0
-		p.enqueue(c)
-		return move
+		p.retry(c)
+		return again(err) // the key makes a retry safe on this connection too
+	}
+
+	if c.retried {
+		p.rests.free.refusals = 0
 	}
 	c.finish(answerOf(f))
 	return fine
@@ -346,6 +359,7 @@ func (p *pipeline) replyOrdered(c *call, f *frame.Reply) verdict {
 	i := slices.Index(p.ordered[:p.sent], c)
 	p.ordered = slices.Delete(p.ordered, i, i+1)
 	p.sent--
+	p.rests.ordered.refusals = 0
 	a := answerOf(f)
 	if err != nil && err.Code == op.SessionExpired && c.seq < p.floor {
 		// The request was executed over an earlier connection, and its result was deleted with the session.
@@ -379,6 +393,7 @@ func (p *pipeline) settle() verdict {
 	p.next = under[0].seq
 	p.rejectFrom(0)
 	if transient(first.Code) {
+		p.rests.ordered.refuse()
 		return again(first)
 	}
 	if behind(first.Code) {
@@ -453,6 +468,7 @@ func (p *pipeline) attached(w *frame.Welcome) {
 
 // detached handles the loss of the connection, with the reason why. Requests that can't be sent again safely fail.
 func (p *pipeline) detached(why error) {
+	p.endRests() // the next member may have room
 	for _, id := range slices.Sorted(maps.Keys(p.calls)) {
 		c := p.calls[id]
 		c.id = 0
@@ -488,6 +504,7 @@ func (p *pipeline) detached(why error) {
 
 // end fails all requests and watches: the client or session has ended, or the endpoints belong to another cluster.
 func (p *pipeline) end(why error) {
+	p.endRests()
 	all := slices.Concat(p.ordered, slices.Concat(p.free[:]...))
 	for _, id := range slices.Sorted(maps.Keys(p.calls)) {
 		if c := p.calls[id]; !c.ordered && c != p.bye {

@@ -88,6 +88,8 @@ func TestRefusalWaitsForThoseBehind(t *testing.T) {
 	x.replies("b", fine, op.Errorf(op.OutOfOrder, ""))
 	x.sends("")
 	x.replies("c", pause, op.Errorf(op.OutOfOrder, ""))
+	x.sends("")
+	x.p.endRests()
 	x.sends("a=1 ack 1, b=2 ack 1, c=3 ack 1, d=4 ack 1")
 	for _, n := range []string{"a", "b"} {
 		x.replies(n, fine, nil)
@@ -109,6 +111,8 @@ func TestOrphanKeepsItsNumber(t *testing.T) {
 	x.write("c")
 	x.sends("") // b may still be admitted as 2
 	x.replies("b", pause, op.Errorf(op.OutOfOrder, ""))
+	x.sends("")
+	x.p.endRests()
 	x.sends("a=1 ack 1, c=2 ack 1")
 }
 
@@ -214,7 +218,8 @@ func TestRetryTooLargeIsUnknown(t *testing.T) {
 func TestKeyedWriteReportsLastingRefusal(t *testing.T) {
 	for code, want := range map[op.Code]verdict{
 		op.NoSpace: fine, op.WindowFull: fine, op.TooLarge: fine, op.Denied: fine, op.BadRequest: fine,
-		op.OutcomeUnknown: move, op.Internal: move, op.Superseded: move, op.NoLeader: move, op.Overloaded: move,
+		op.OutcomeUnknown: move, op.Internal: move, op.Superseded: move, op.NoLeader: move,
+		op.Overloaded: pause, op.RateLimited: pause,
 	} {
 		t.Run(code.String(), func(t *testing.T) {
 			x := newPipe(t)
@@ -222,7 +227,8 @@ func TestKeyedWriteReportsLastingRefusal(t *testing.T) {
 			x.p.add(x.calls["a"])
 			x.sends("a=0 ack 0")
 			x.replies("a", want, &op.Error{Code: code, Outcome: op.Unknown})
-			if want == move {
+			if want != fine {
+				x.p.endRests()
 				x.sends("a=0 ack 0")
 				return
 			}

@@ -122,7 +122,7 @@ func (e *engine) checkMove(now time.Time) (moving bool) {
 	}
 	if e.p.idle() && len(e.lease.pings) == 0 {
 		e.quit, e.better = errNoRoom, e.search.found
-		e.failures = 0 // the refusals must not delay the next connection
+		e.failures = 0 // the trial keeps the room only for a short time
 	}
 	return true
 }
@@ -226,9 +226,9 @@ func awaitWatches(l transport, n int) error {
 	return nil
 }
 
-// subscriptions returns all watches and awaits, whether they run, wait or are paused.
+// subscriptions returns all watches and awaits, whether they run, wait, rest or are paused.
 func (p *pipeline) subscriptions() []*subscription {
-	return slices.Concat(slices.Collect(maps.Values(p.subs)), p.waiting, slices.Collect(maps.Keys(p.paused)))
+	return slices.Concat(slices.Collect(maps.Values(p.subs)), p.waiting, p.resting, slices.Collect(maps.Keys(p.paused)))
 }
 
 func (s *subscription) hasRoom() bool   { return s.refused.IsZero() }

@@ -25,7 +25,7 @@ func (e *engine) fallBehind(why error) {
 // served records that a member has served a request. That ends the suspension of a Client only if all its watches run,
 // because a member without a leader still answers eventual reads. The caller holds e.mu.
 func (e *engine) served() {
-	if e.behind == nil || len(e.p.waiting) > 0 {
+	if e.behind == nil || len(e.p.waiting)+len(e.p.resting) > 0 {
 		return
 	}
 	for _, s := range e.p.subs {

@@ -1,0 +1,85 @@
+package coord
+
+import "time"
+
+// What a busy member has refused rests before it is sent again, and all other requests go on. Only
+// the ordered writes of a session wait behind a refused one.
+//
+// Those of a kind rest together, and keep their order. With a pause for each, the request that has
+// waited longest would try least often, and lose each free place to newer ones.
+
+// rest is the pause of one kind of refused requests.
+type rest struct {
+	active   bool
+	refusals int       // since the shortage began, or a retry succeeded
+	began    time.Time // zero until the engine has seen the pause
+	share    float64   // of the longest pause; random
+	ended    time.Time // of the previous pause
+}
+
+func (r *rest) refuse() {
+	r.active = true
+	r.refusals++
+}
+
+// advance ends the pause if it is over. Otherwise it calls until with its end.
+func (r *rest) advance(now time.Time, float func() float64, until func(time.Time)) {
+	if !r.active {
+		return
+	}
+	if r.began.IsZero() {
+		r.began, r.share = now, float()
+		if now.Sub(r.ended) > backoffCap { // this is a new shortage
+			r.refusals = 1
+		}
+	}
+
+	end := r.began.Add(backoff(r.refusals, backoffCap, func() float64 { return r.share }))
+	if now.Before(end) {
+		until(end)
+		return
+	}
+	*r = rest{refusals: r.refusals, ended: now}
+}
+
+// rests has the pauses of a connection.
+type rests struct {
+	ordered rest // also of bye
+	free    rest // of restingLane
+	watches rest // of pipeline.resting
+}
+
+// retry queues a refused request without an order.
+func (p *pipeline) retry(c *call) {
+	c.resting, c.retried = true, true
+	p.rests.free.refuse()
+	p.enqueue(c)
+}
+
+// advanceRests queues what has rested enough, and calls until with the ends of the other pauses.
+func (p *pipeline) advanceRests(now time.Time, float func() float64, until func(time.Time)) {
+	p.rests.ordered.advance(now, float, until)
+	p.rests.free.advance(now, float, until)
+	p.rests.watches.advance(now, float, until)
+	p.queueRested()
+}
+
+// endRests ends all pauses.
+func (p *pipeline) endRests() {
+	p.rests = rests{}
+	p.queueRested()
+}
+
+func (p *pipeline) queueRested() {
+	if !p.rests.watches.active {
+		p.waiting, p.resting = append(p.waiting, p.resting...), nil
+	}
+
+	if !p.rests.free.active {
+		for _, c := range p.free[restingLane] {
+			c.resting = false
+			p.enqueue(c)
+		}
+		p.free[restingLane] = nil
+	}
+}
