@@ -79,6 +79,7 @@ var experiments = []struct {
 	{librariesID, (*bench).libraries},
 	{libraryRatesID, (*bench).libraryRates},
 	{neighboursID, (*bench).neighbours},
+	{resumeID, (*bench).resumedWatches},
 }
 
 func main() {

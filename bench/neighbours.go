@@ -177,7 +177,7 @@ func (r *report) printNeighbours(out io.Writer, markdown bool) {
 
 	var from origins
 	for _, x := range r.rows {
-		if x.part == neighboursID {
+		if x.part == neighboursID || x.part == resumeID {
 			few, many := x.values[emptyMember], x.values[crowdedMember]
 			t.row(x.what+from.mark(x), number(few), number(many), fmt.Sprintf("%.2f ×", many/few))
 		}
