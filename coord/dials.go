@@ -22,7 +22,7 @@ const (
 	// returns after an outage.
 	redialBurst  = 12
 	redialRefill = 20 * time.Second
-	// redialReserve of them are only for a broken connection: a member is often slow before it dies.
+	// redialReserve of them are not for late pings, because a member is often slow before it dies.
 	redialReserve = 6
 )
 

@@ -24,6 +24,7 @@ type fate struct {
 	member    string
 	handshake time.Duration
 	mute      bool // it gets no response after the handshake
+	cutOff    bool // it gets responses only to pings
 	err       error
 }
 
@@ -45,7 +46,7 @@ func (l *balancedLink) state() balancedLink {
 }
 
 func (l *balancedLink) write(m []byte, limit time.Duration) error {
-	if l.state().mute {
+	if now := l.state(); now.mute || now.cutOff {
 		return nil
 	}
 	return l.transport.write(m, limit)
@@ -146,6 +147,26 @@ func TestBalancerWithDeadMember(t *testing.T) {
 			}
 		})
 	}
+}
+
+// With a long election timeout, a member that is cut off sends its clients away too late.
+func TestBalancerWithCutOffMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, c := behindBalancer(t)
+		s := must(c.Session(t.Context()))(t)
+		b.fault(func(l *balancedLink) { l.cutOff = true }, func(dial int) fate {
+			if dial == 9 {
+				return fate{member: "n2"}
+			}
+			return fate{member: "n1", cutOff: true}
+		})
+
+		until := s.ValidUntil()
+		time.Sleep(time.Until(until) - s.TTL()/3)
+		if !s.ValidUntil().After(until) {
+			t.Errorf("the session isn't confirmed after %d dials, want it at the ninth", b.dialed())
+		}
+	})
 }
 
 func TestSlowMemberThatDies(t *testing.T) {

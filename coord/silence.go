@@ -21,8 +21,9 @@ const (
 	waitingSilence = 2 * time.Second
 	// pingTime is the least time that a ping may take before the engine tries another member.
 	pingTime = 500 * time.Millisecond
-	// confirmTime is the same for a keep-alive. It outlasts an election.
-	confirmTime = 5 * time.Second
+	// confirmTime is the same for a keep-alive. It outlasts an election, and leaves coord lock time
+	// to move with the default ttl.
+	confirmTime = 4 * time.Second
 	// scoutDelay is the time between the attempts at two other addresses, one of which may belong to the same member.
 	scoutDelay = 100 * time.Millisecond
 	// largeTransfer is the number of bytes in transit that can hold up a keep-alive on a narrow link.
@@ -108,7 +109,7 @@ func (e *engine) doubt() (from time.Time, why error) {
 		return e.probed.Add(e.patience), errSilent
 	}
 	if len(e.lease.pings) > 0 && writing+int(e.arriving.Load()) < largeTransfer {
-		return e.lease.pings[0].at.Add(max(confirmTime, 2*e.lease.interval())), errUnconfirmed
+		return e.lease.pings[0].at.Add(max(confirmTime, e.lease.ttl/4)), errUnconfirmed
 	}
 	return from, nil
 }
@@ -171,24 +172,30 @@ func (e *engine) scout(ctx context.Context, l transport) {
 func (e *engine) findOther(ctx context.Context, at, member string, since time.Time) *contact {
 	d := e.newDials(ctx, e.cfg.finder.round(ctx, at), scoutDelay)
 	defer d.close()
-	d.needed = func() bool {
+	doubt := func() error {
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		return e.doubtRemains(since) != nil
+		return e.doubtRemains(since)
 	}
+	d.needed = func() bool { return doubt() != nil }
 	d.reserve = redialReserve
 	if d.redial == nil || !d.budget.takeAbove(d.reserve) {
 		d.queue = slices.DeleteFunc(d.queue, func(t target) bool { return t.addr == at })
 	}
 
 	for c := d.next(); c != nil; c = d.next() {
-		switch {
-		case c.err != nil:
-		case c.to.addr == at && c.link.member() == member: // it is only slow
-			c.link.close()
-			d.stopRedials()
-		default:
+		if c.err != nil {
+			continue
+		}
+		if c.to.addr != at || c.link.member() != member {
 			return c
+		}
+
+		// The same member isn't dead. But if it confirms nothing, it may be cut off, and time is short.
+		c.link.close()
+		d.stopRedials()
+		if doubt() == errUnconfirmed && wakeup.Sleep(ctx, 2*scoutDelay) == nil && d.budget.take() {
+			d.queue = append(d.queue, c.to)
 		}
 	}
 	return nil
