@@ -15,6 +15,10 @@ resources:
   requests: {cpu: 500m}
   limits: {memory: 1Gi}
 
+# While another member is down, a deleted pod goes on serving for this long, less 5 minutes. Then it
+# stops, even if that costs the majority. At least 600, and well below the time limit of a node's drain.
+terminationGracePeriodSeconds: 3600
+
 # For all pods: imagePullSecrets, nodeSelector, tolerations, priorityClassName and serviceAccountName, as in the spec of a pod.
 pod: {}
 

@@ -26,6 +26,8 @@ spec:
     - "*.member.coord" # the names of the members
     - coord.coord.svc
     - coord.coord.svc.cluster.local
+    - coord-members.coord.svc
+    - coord-members.coord.svc.cluster.local
     - "*.coord-members.coord.svc"
     - "*.coord-members.coord.svc.cluster.local"
     - localhost

@@ -52,7 +52,9 @@ spec:
     metadata:
       labels: {"app":"coord"}
     spec:
-      terminationGracePeriodSeconds: 86400 # how long preStop can wait for a member that is down
+      # How long preStop can wait for a member that is down. Karpenter ignores the budget once a
+      # node has less time left than this.
+      terminationGracePeriodSeconds: 3600
       enableServiceLinks: false # their variables would begin with COORD_ too
       automountServiceAccountToken: false
       securityContext:
@@ -104,14 +106,15 @@ spec:
           readinessProbe:
             httpGet: {scheme: HTTPS, port: 7070, path: /readyz}
             periodSeconds: 2
+            timeoutSeconds: 3 # with the default of 1, load could take all pods out of the Service
           livenessProbe: # not /readyz: a restart doesn't bring back a majority
             httpGet: {scheme: HTTPS, port: 7070, path: /livez}
             timeoutSeconds: 5
             failureThreshold: 12
-            terminationGracePeriodSeconds: 30 # a process that hangs must not get a day
+            terminationGracePeriodSeconds: 30 # a process that hangs must not get the time of preStop
           lifecycle:
-            preStop: # it gives up in time for hand-over-timeout and drain-timeout
-              exec: {command: [/coord, members, may-stop, --pre-stop, --timeout=23h45m]}
+            preStop: # it leaves 5 minutes of the grace period for hand-over-timeout and drain-timeout
+              exec: {command: [/coord, members, may-stop, --pre-stop, --timeout=3300s]}
           resources:
             limits:
               memory: 1Gi
@@ -137,11 +140,15 @@ spec:
                   name: "coord-members"
                   items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]
   volumeClaimTemplates:
-    - metadata: {name: data}
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata: {name: data}
       spec:
         accessModes: [ReadWriteOnce]
         resources: {requests: {storage: 10Gi}}
-    - metadata: {name: backups} # on the data volume, they could fill it, and would be lost with it
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata: {name: backups} # on the data volume, they could fill it, and would be lost with it
       spec:
         accessModes: [ReadWriteOnce]
         resources: {requests: {storage: 10Gi}}

@@ -184,6 +184,7 @@ func TestWrongValues(t *testing.T) {
 		"replicaCount=5":                    "use members",
 		"nodeSelector.disk=ssd":             "use pod.nodeSelector",
 		"commonLabels.team=a b":             "team",
+		"terminationGracePeriodSeconds=30":  "600",
 		"survivor=coord-2":                  "needs members=0",
 		"members=0,survivor=2":              "survivor",
 		"podLabels.app=shop":                "selects its pods",

@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
@@ -106,8 +107,42 @@ containerSecurityContext: {readOnlyRootFilesystem: false}
 	// Kubernetes refuses an upgrade that changes these.
 	old := releasedFile(t, "0.5", "deploy/kubernetes/members.yaml")
 	_, set, _ := strings.Cut(string(old), "kind: StatefulSet\n")
-	for _, field := range []string{"selector", "volumeClaimTemplates", "serviceName", "podManagementPolicy"} {
+	for _, field := range []string{"selector", "serviceName", "podManagementPolicy"} {
 		expectAt(t, all, "StatefulSet/coord", at(set, "spec", field), "spec", field)
+	}
+
+	// The API server adds the type to each claim itself, so naming it changes nothing.
+	claims := at(set, "spec", "volumeClaimTemplates").([]any)
+	for _, claim := range claims {
+		maps.Copy(claim.(map[string]any), fields{"apiVersion": "v1", "kind": "PersistentVolumeClaim"})
+	}
+	expectAt(t, all, "StatefulSet/coord", claims, "spec", "volumeClaimTemplates")
+}
+
+func TestGracePeriod(t *testing.T) {
+	for values, want := range map[string]int{
+		"":                                       3600,
+		"terminationGracePeriodSeconds: null":    3600,
+		"terminationGracePeriodSeconds: 600":     600,
+		"terminationGracePeriodSeconds: 2000000": 2000000, // Helm would print it as 2e+06
+	} {
+		all := objects(t, "--values", valuesFile(t, values))
+		expectAt(t, all, "StatefulSet/coord", want, "spec", "template", "spec", "terminationGracePeriodSeconds")
+		expectAt(t, all, "StatefulSet/coord", fmt.Sprintf("--timeout=%ds", want-300),
+			"spec", "template", "spec", "containers", 0, "lifecycle", "preStop", "exec", "command", 4)
+	}
+}
+
+func TestCertificateCoversEveryAddress(t *testing.T) {
+	all := objects(t, "--namespace", "shop", "--set", "tls.clusterDomain=example")
+	cert := x509.Certificate{DNSNames: decode[object](all["Certificate/coord-members"]).Spec.DNSNames}
+
+	for _, host := range []string{"coord", "coord-members", "coord-0.coord-members"} {
+		for _, domain := range []string{".shop.svc", ".shop.svc.example"} {
+			if err := cert.VerifyHostname(host + domain); err != nil {
+				t.Error(err)
+			}
+		}
 	}
 }
 

@@ -43,6 +43,8 @@ spec:
     - "*.member.coord" # the names of the members
     - coord.{{ .Release.Namespace }}.svc
     - coord.{{ .Release.Namespace }}.svc.{{ .Values.tls.clusterDomain }}
+    - coord-members.{{ .Release.Namespace }}.svc
+    - coord-members.{{ .Release.Namespace }}.svc.{{ .Values.tls.clusterDomain }}
     - "*.coord-members.{{ .Release.Namespace }}.svc"
     - "*.coord-members.{{ .Release.Namespace }}.svc.{{ .Values.tls.clusterDomain }}"
     - localhost

@@ -44,7 +44,10 @@ spec:
   template:
     {{- include "coord.metadata" (dict "root" . "pod" true "labels" (dict "app" "coord")) | nindent 4 }}
     spec:
-      terminationGracePeriodSeconds: 86400 # how long preStop can wait for a member that is down
+      {{- $grace := .Values.terminationGracePeriodSeconds | default 3600 | int }}
+      # How long preStop can wait for a member that is down. Karpenter ignores the budget once a
+      # node has less time left than this.
+      terminationGracePeriodSeconds: {{ $grace }}
       {{- include "coord.pod" . | nindent 6 }}
       affinity:
         podAntiAffinity:
@@ -103,14 +106,15 @@ spec:
           readinessProbe:
             httpGet: {scheme: HTTPS, port: 7070, path: /readyz}
             periodSeconds: 2
+            timeoutSeconds: 3 # with the default of 1, load could take all pods out of the Service
           livenessProbe: # not /readyz: a restart doesn't bring back a majority
             httpGet: {scheme: HTTPS, port: 7070, path: /livez}
             timeoutSeconds: 5
             failureThreshold: 12
-            terminationGracePeriodSeconds: 30 # a process that hangs must not get a day
+            terminationGracePeriodSeconds: 30 # a process that hangs must not get the time of preStop
           lifecycle:
-            preStop: # it gives up in time for hand-over-timeout and drain-timeout
-              exec: {command: [/coord, members, may-stop, --pre-stop, --timeout=23h45m]}
+            preStop: # it leaves 5 minutes of the grace period for hand-over-timeout and drain-timeout
+              exec: {command: [/coord, members, may-stop, --pre-stop, --timeout={{ sub $grace 300 }}s]}
           {{- include "coord.resources" . | nindent 10 }}
           {{- include "coord.containerSecurity" . | nindent 10 }}
           volumeMounts:
@@ -142,12 +146,17 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
   {{- /* Kubernetes refuses to change these, so they get no labels or annotations of the user. */}}
+  {{- /* It adds apiVersion and kind if they are missing, which Argo CD shows as a difference. */}}
   volumeClaimTemplates:
-    - metadata: {name: data}
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata: {name: data}
       spec:
         {{- include "coord.claim" .Values.storage | nindent 8 }}
     {{- if .Values.backups.enabled }}
-    - metadata: {name: backups} # on the data volume, they could fill it, and would be lost with it
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata: {name: backups} # on the data volume, they could fill it, and would be lost with it
       spec:
         {{- include "coord.claim" .Values.backups | nindent 8 }}
     {{- end }}

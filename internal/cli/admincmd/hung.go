@@ -13,7 +13,7 @@ import (
 const hungGrace = 30 * time.Second
 
 // endHungMember ends the member of this pod, after it hasn't responded to the preStop hook. The kubelet runs no liveness probe in a pod
-// that terminates, and never shortens its grace period, so the process would stay for a day.
+// that terminates, and never shortens its grace period, so the process would stay until that is over.
 func endHungMember(ctx context.Context, a *command.Invocation) {
 	socket, local := strings.CutPrefix(a.Endpoints[0], "unix:")
 	if !local || platform.Current().Name != platform.Pod {
