@@ -47,7 +47,6 @@ type pools struct {
 
 	probing chan struct{} // has a value while a request searches for a better pool
 	probes  redialBudget
-	copies  redialBudget // of requests, for a member that may have them already
 }
 
 func (c *config) newPool(e endpoint.Endpoint) *pool {

@@ -43,6 +43,15 @@ func answerAfter(d time.Duration) http.HandlerFunc {
 	return func(_ http.ResponseWriter, r *http.Request) { wakeup.Sleep(r.Context(), d) }
 }
 
+// liveButLate is a member that is slow or cut off.
+func liveButLate(d time.Duration) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != livePath {
+			answerAfter(d)(w, r)
+		}
+	}
+}
+
 func proxyPage(status int) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		clear(w.Header())
@@ -126,7 +135,7 @@ var allForms = []string{"first second", "first-and-second", "balancer"}
 
 func TestRequestsLeaveMember(t *testing.T) {
 	keepAlive := &Request{Method: "PUT", Path: "/v1/sessions/1/keepalive", Harmless: true}
-	for _, fault := range []http.HandlerFunc{answerAfter(time.Hour), trouble(503, op.NoLeader, op.Refused)} {
+	for _, fault := range []http.HandlerFunc{answerAfter(time.Hour), liveButLate(time.Hour), trouble(503, op.NoLeader, op.Refused)} {
 		atSites(t, allForms, func(t *testing.T, s *site) {
 			must(0, s.within(time.Second, keepAlive))(t)
 			synctest.Wait()
@@ -141,6 +150,24 @@ func TestRequestsLeaveMember(t *testing.T) {
 			must(0, s.within(time.Millisecond, keepAlive))(t)
 		})
 	}
+}
+
+func TestFirstRequestAtCutOffMember(t *testing.T) {
+	atSites(t, allForms, func(t *testing.T, s *site) {
+		s.members[0].answer.Store(liveButLate(time.Hour))
+		must(0, s.within(7*time.Second, readRequest()))(t) // it dials after 0, 2, 4, 5 and 6 s
+	})
+}
+
+func TestRequestFollowsMovedMember(t *testing.T) {
+	atSites(t, []string{"first-and-second"}, func(t *testing.T, s *site) {
+		must(0, s.within(time.Second, readRequest()))(t)
+		s.members[0].answer.Store(answerAfter(time.Hour))
+		s.members[1].answer.Store(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Coord-Served-By", "n0")
+		}))
+		must(0, s.within(2*time.Second, readRequest()))(t)
+	})
 }
 
 // A write without a key is never repeated, but the next one goes to a member that has responded.
@@ -173,11 +200,7 @@ func TestRefusalOfSecondAttemptLeavesDoubt(t *testing.T) {
 func TestSlowMemberIsNotFlooded(t *testing.T) {
 	atSites(t, []string{"first"}, func(t *testing.T, s *site) {
 		must(0, s.within(time.Second, readRequest()))(t)
-		s.members[0].answer.Store(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path != livePath {
-				answerAfter(3*time.Second)(w, r)
-			}
-		}))
+		s.members[0].answer.Store(liveButLate(3 * time.Second))
 
 		var all sync.WaitGroup
 		for range 20 {
@@ -188,8 +211,8 @@ func TestSlowMemberIsNotFlooded(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if n := s.members[0].requests.Load(); max(n, s.dials.Load()) > 21+redialBurst {
-			t.Errorf("%d requests on %d connections, want at most %d", n, s.dials.Load(), 21+redialBurst)
+		if n := s.members[0].requests.Load(); n != 21 || s.dials.Load() > 21+redialBurst {
+			t.Errorf("%d requests on %d connections, want 21 on at most %d", n, s.dials.Load(), 21+redialBurst)
 		}
 	})
 }

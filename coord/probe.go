@@ -8,6 +8,7 @@ import (
 	"net/http/httptrace"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
@@ -18,11 +19,14 @@ const livePath = "/livez"
 var errNoOtherMember = errors.New("no other member has responded")
 
 // sendHedged is send for a client's only endpoint, and a request that two members may get. If the
-// response is late, it sends the request once more, on a connection on which another member has
+// response is late, it sends the request again, on a connection on which another member has
 // responded. The first attempt goes on, because its member may only be slow.
 func (c *config) sendHedged(ctx context.Context, e endpoint.Endpoint, r *Request) (*Answer, error) {
 	first := c.poolFor(ctx, e)
-	member := c.pools.state(first).member
+	attempts := 2
+	if !c.pools.state(first).proven { // its member is unknown, so the second attempt may get the same
+		attempts++
+	}
 	delay := redialDelay
 	if !c.reached.Load() { // the first request also waits for DNS and a handshake
 		delay *= 2
@@ -31,33 +35,34 @@ func (c *config) sendHedged(ctx context.Context, e endpoint.Endpoint, r *Request
 	silence, heard := context.WithCancel(ctx)
 	defer heard()
 	var twice atomic.Bool
-	var reused atomic.Bool
-	trace := &httptrace.ClientTrace{
-		GotConn:              func(info httptrace.GotConnInfo) { reused.Store(info.Reused) },
-		GotFirstResponseByte: heard,
-	}
+	trace := &httptrace.ClientTrace{GotFirstResponseByte: heard}
+	late := make(chan *pool, attempts) // of the newest attempt, once its response is late
+	late <- first
 
 	try := func(ctx context.Context, i int) (*Answer, error) {
+		ctx = httptrace.WithClientTrace(ctx, trace)
 		if i == 0 {
 			defer heard()
-			return c.send(httptrace.WithClientTrace(ctx, trace), e, r)
+			return c.send(ctx, e, r)
 		}
-		next := c.betterPool(silence, first)
+
+		var next *pool
+		select {
+		case p := <-late:
+			next = c.betterPool(silence, p)
+		case <-silence.Done():
+		}
 		if next == nil {
 			return nil, errNoOtherMember
 		}
 
-		// The same member as before is only slow. But a new connection may have led the first attempt
-		// to a dead one, so a few such requests are sent again.
-		if c.pools.state(next).member == member && (reused.Load() || !c.pools.copies.take()) {
-			return nil, errNoOtherMember
-		}
 		twice.Store(true)
+		time.AfterFunc(redialDelay, func() { late <- next })
 		return c.send(context.WithValue(ctx, poolKey{}, next), e, r)
 	}
 
 	var result attempt[*Answer]
-	for a := range race(ctx, 2, delay, try, func(*Answer) {}) {
+	for a := range race(ctx, attempts, delay, try, func(*Answer) {}) {
 		result = a
 		if _, answered := a.err.(*Error); a.err == nil || a.i == 0 || answered {
 			break
@@ -74,8 +79,8 @@ func (c *config) sendHedged(ctx context.Context, e endpoint.Endpoint, r *Request
 // sentTwice is the error of a write with another attempt that may have taken effect.
 type sentTwice struct{ error }
 
-// betterPool replaces a silent pool by one with a connection that works. It returns nil if it finds
-// none. Concurrent requests share one search.
+// betterPool replaces a silent pool by one that leads to another member or address. It returns nil
+// if it finds none. Concurrent requests share one search.
 func (c *config) betterPool(ctx context.Context, silent *pool) *pool {
 	select {
 	case c.pools.probing <- struct{}{}:
@@ -83,7 +88,14 @@ func (c *config) betterPool(ctx context.Context, silent *pool) *pool {
 	case <-ctx.Done():
 		return nil
 	}
-	if p := c.poolFor(ctx, silent.at); p != silent && c.pools.state(p).proven {
+
+	// A member that is slow or cut off answers probes too.
+	before := c.pools.state(silent)
+	differs := func(p *pool) bool {
+		now := c.pools.state(p)
+		return now.proven && (now.member == "" || now.member != before.member || now.addr != before.addr)
+	}
+	if p := c.poolFor(ctx, silent.at); p != silent && differs(p) {
 		return p
 	}
 
@@ -96,7 +108,7 @@ func (c *config) betterPool(ctx context.Context, silent *pool) *pool {
 		p := c.newPool(silent.at)
 		previous = p
 		probes.Go(func() {
-			if p.probe(ctx, &c.pools) && found.CompareAndSwap(nil, p) {
+			if p.probe(ctx, &c.pools) && differs(p) && found.CompareAndSwap(nil, p) {
 				stop()
 				return
 			}
