@@ -52,6 +52,30 @@ func libraryProxyPages(s *stage) {
 	event.next().is(dict{"path": s.dir + "/a"})
 	c.do("push", s.name, "x")
 	worker.granted()
+
+	// The page may stand for a lost response, so a write without a key isn't repeated.
+	relay.refuse(func(*http.Request) int { return http.StatusNotFound })
+	c.try("request", "POST", "/v1/queues"+s.dir+"/receive").raises("OutcomeUnknownError")
+	relay.reopen()
+}
+
+// libraryUselessProbes has proxies behind which a probe says nothing about the next request.
+func libraryUselessProbes(s *stage) {
+	for _, ignores := range []func(n int64, path string) bool{
+		func(n int64, path string) bool { return n == 1 || path == "/livez" },
+		func(n int64, _ string) bool { return n%2 == 1 }, // two members in turn, one of them frozen
+	} {
+		c, relay := s.relayed(passAll)
+		var requests atomic.Int64
+		relay.refuse(func(r *http.Request) int {
+			if ignores(requests.Add(1), r.URL.Path) {
+				return ignoreAll(r)
+			}
+			return 0
+		})
+
+		c.do("get", s.dir)
+	}
 }
 
 // libraryStaleMember has members that refuse without closing the connection, as in release 0.8.

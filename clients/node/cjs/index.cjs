@@ -519,11 +519,15 @@ var Addresses = class {
     );
   }, "lookup");
   async #get() {
-    const lookup = this.refresh();
+    const again = this.#pending && wallTime() >= this.#expires;
+    const lookup = again ? Promise.race([this.#pending, this.#lookUp()]) : this.refresh();
     await within(DNS_WAIT, lookup);
     if (wallTime() >= this.#expires) await lookup;
     if (wallTime() >= this.#expires && this.#failure) throw this.#failure;
     return [...this.#known];
+  }
+  get several() {
+    return this.#known.length > 1;
   }
   /**
    * If no address has connected, the first one counts as failed. That also helps on a slow link,
@@ -622,7 +626,8 @@ var Pool = class {
   // a grant would expire behind a crowd of waiters
   /** @type {Error | undefined} */
   #failure;
-  #silentAt = -Infinity;
+  #searchFrom = 0;
+  #searchUntil = 0;
   #refusals = 0;
   /** A closed socket no longer knows its address. @type {WeakMap<Socket, string | undefined>} */
   #addressOf = /* @__PURE__ */ new WeakMap();
@@ -656,8 +661,10 @@ var Pool = class {
       const turn = /* @__PURE__ */ __name(async () => {
         scope.check();
         if (this.#failure !== before && !this.#hasIdle()) throw this.#failure;
-        const inDoubt = this.alone && now() < this.#silentAt + DOUBT;
-        if (inDoubt && !this.#hasIdle()) await this.#search(scope, exchange);
+        if (this.#searchFrom <= now() && now() < this.#searchUntil && !this.#hasIdle()) {
+          await this.#search(scope, exchange);
+          exchange.role = "probed";
+        }
         scope.check();
         await new Promise((connected) => resolve2(this.#send(scope, exchange, connected)));
       }, "turn");
@@ -674,7 +681,8 @@ var Pool = class {
     const options = { host, port, path: `${this.prefix}/livez` };
     const probe = /* @__PURE__ */ __name(async () => {
       let sent = 0;
-      await this.#send(dials, { options, connect, silence: connect }, () => sent ||= now());
+      const connected = /* @__PURE__ */ __name(() => sent ||= now(), "connected");
+      await this.#send(dials, { options, connect, silence: connect, role: "probe" }, connected);
       this.lag = now() - sent;
     }, "probe");
     try {
@@ -689,10 +697,15 @@ var Pool = class {
       const error = ours(failure);
       problems.set(error, { outcome: "refused" });
       if (!scope.cancelled) this.#failure = error;
+      this.#pauseSearches(DIAL_EVERY);
       throw error;
     } finally {
       dials.close();
     }
+  }
+  /** @param {number} ms */
+  #pauseSearches(ms) {
+    this.#searchFrom = Math.max(this.#searchFrom, now() + ms);
   }
   /**
    * This writes the request at once, because interceptors such as msw connect only then. Node holds
@@ -700,13 +713,14 @@ var Pool = class {
    * @param {Scope} scope @param {Exchange} exchange @param {(value?: unknown) => void} [endTurn]
    * @returns {Promise<Response>}
    */
-  #send(scope, { options, body, connect, silence }, endTurn) {
+  #send(scope, { options, body, connect, silence, role }, endTurn) {
     const request = this.protocol.request({ ...options, agent: this.agent });
     return new Promise((resolve2, reject) => {
       let sent = false;
       const abort = /* @__PURE__ */ __name(() => fail(new Error(`no ${sent ? "response" : "connection"} in time`)), "abort");
       const alarm = new Alarm(() => {
-        this.#silentAt = now();
+        if (this.alone && !(sent && role === "probe")) this.#searchUntil = now() + DOUBT;
+        if (role === "probed") this.#pauseSearches(DOUBT);
         abort();
       });
       const connected = /* @__PURE__ */ __name(() => {
@@ -770,7 +784,9 @@ var Pool = class {
     this.addresses.failed(this.#addressOf.get(socket));
     this.#refusals++;
     const leaves = this.alone && this.#refusals < REFUSALS || this.#refusals % REFUSALS === 0;
-    if (leaves) this.#closeIdle(0);
+    if (!leaves) return;
+    socket.destroy();
+    this.#closeIdle(RECENT);
   }
   /** @param {Socket | null} socket */
   #unanswered(socket) {
@@ -854,7 +870,7 @@ var Transport = class {
     scope.check();
     const { authorization, endpoints } = this.settings;
     const [pool, sent] = [this.#pools[member], now()];
-    this.#refreshAt ||= sent + FIRST_REFRESH;
+    this.#refreshAt ||= sent + (pool.alone ? REFRESH_EVERY : FIRST_REFRESH);
     if (sent >= this.#refreshAt) this.#refreshNames();
     let response, body, socket;
     try {
@@ -865,7 +881,9 @@ var Transport = class {
       return result;
     } catch (failure) {
       const error = ours(failure);
-      if (socket && CUT_OFF.includes(error.code)) pool.refused(socket);
+      const badProxy = error.code === "unreachable" && problems.get(error)?.outcome === "unknown";
+      const useless = CUT_OFF.includes(error.code) || badProxy && pool.addresses.several;
+      if (socket && useless) pool.refused(socket);
       if (error.code === "unauthenticated" && this.settings.reloadToken() !== authorization) {
         return this.send(scope, request, patience, member);
       }
@@ -931,6 +949,8 @@ var Transport = class {
       this.settings.tokenAccepted();
       return result;
     }
+    const busy = status >= 500 ? ![501, 507].includes(status) : [408, 429].includes(status);
+    const noRoute = this.reached && !(busy || fromMember || BAD_REQUEST.includes(status));
     let error;
     if (isProblem) {
       this.reached = true;
@@ -942,10 +962,8 @@ var Transport = class {
     } else {
       const text = /html/.test(`${headers["content-type"]}`) ? "" : `${body}`.slice(0, 80).trim();
       const detail = `${endpoint2} didn't respond as coord does: ${status} ${text || statusMessage}`;
-      error = unreachable(detail, status < 300 || status >= 500);
+      error = unreachable(detail, noRoute || status < 300 || status >= 500);
     }
-    const busy = status >= 500 ? ![501, 507].includes(status) : [408, 429].includes(status);
-    const noRoute = this.reached && !fromMember && !BAD_REQUEST.includes(status);
     if (busy || noRoute) temporary.add(error);
     else temporary.delete(error);
     if (fromMember && !busy && status !== 401) this.settings.tokenAccepted();

@@ -28,11 +28,17 @@ export class Addresses {
   };
 
   async #get() {
-    const lookup = this.refresh();
+    // Without an answer, a retry mustn't depend on an earlier query, which may be lost.
+    const again = this.#pending && wallTime() >= this.#expires;
+    const lookup = again ? Promise.race([this.#pending, this.#lookUp()]) : this.refresh();
     await within(DNS_WAIT, lookup);
     if (wallTime() >= this.#expires) await lookup;
     if (wallTime() >= this.#expires && this.#failure) throw this.#failure;
     return [...this.#known];
+  }
+
+  get several() {
+    return this.#known.length > 1;
   }
 
   /**

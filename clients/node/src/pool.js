@@ -16,6 +16,7 @@ import { Semaphore } from "./turns.js";
  * @property {http.RequestOptions} options
  * @property {Buffer} [body]
  * @property {boolean} [renews]
+ * @property {"probe" | "probed"} [role] it is part of a search, or the request that follows one
  * @property {number} connect milliseconds to wait for the connection
  * @property {number} silence milliseconds to wait for each part of the response
  */
@@ -25,7 +26,7 @@ const MAX_IDLE = 30_000; // a NAT may have forgotten an older connection
 // Hundreds of handshakes at once would all time out, begin again, and so starve the renewals.
 const HANDSHAKES = 8;
 
-const RECENT = 1000; // a connection that has responded since doesn't lead to the silent member
+const RECENT = 1000; // a connection that has responded since doesn't lead to the failed member
 const DOUBT = 60_000; // for which a balancer may still offer a silent member
 const DIAL_EVERY = 1000; // between the dials of a search
 const REFUSALS = 8; // in a row, before we assume that no member can serve
@@ -36,7 +37,8 @@ export class Pool {
   #renewalTurns = new Semaphore(HANDSHAKES); // a grant would expire behind a crowd of waiters
   /** @type {Error | undefined} */
   #failure;
-  #silentAt = -Infinity;
+  #searchFrom = 0;
+  #searchUntil = 0;
   #refusals = 0;
   /** A closed socket no longer knows its address. @type {WeakMap<Socket, string | undefined>} */
   #addressOf = new WeakMap();
@@ -76,8 +78,10 @@ export class Pool {
         scope.check();
         // Otherwise each turn would wait for a frozen member anew.
         if (this.#failure !== before && !this.#hasIdle()) throw this.#failure;
-        const inDoubt = this.alone && now() < this.#silentAt + DOUBT;
-        if (inDoubt && !this.#hasIdle()) await this.#search(scope, exchange);
+        if (this.#searchFrom <= now() && now() < this.#searchUntil && !this.#hasIdle()) {
+          await this.#search(scope, exchange);
+          exchange.role = "probed";
+        }
 
         scope.check();
         await new Promise((connected) => resolve(this.#send(scope, exchange, connected)));
@@ -96,7 +100,8 @@ export class Pool {
     const options = { host, port, path: `${this.prefix}/livez` };
     const probe = async () => {
       let sent = 0;
-      await this.#send(dials, { options, connect, silence: connect }, () => (sent ||= now()));
+      const connected = () => (sent ||= now());
+      await this.#send(dials, { options, connect, silence: connect, role: "probe" }, connected);
       this.lag = now() - sent;
     };
 
@@ -112,10 +117,16 @@ export class Pool {
       const error = ours(failure);
       problems.set(error, { outcome: "refused" }); // the caller's request wasn't sent
       if (!scope.cancelled) this.#failure = error;
+      this.#pauseSearches(DIAL_EVERY); // a proxy may drop only the probes
       throw error;
     } finally {
       dials.close();
     }
+  }
+
+  /** @param {number} ms */
+  #pauseSearches(ms) {
+    this.#searchFrom = Math.max(this.#searchFrom, now() + ms);
   }
 
   /**
@@ -124,13 +135,15 @@ export class Pool {
    * @param {Scope} scope @param {Exchange} exchange @param {(value?: unknown) => void} [endTurn]
    * @returns {Promise<Response>}
    */
-  #send(scope, { options, body, connect, silence }, endTurn) {
+  #send(scope, { options, body, connect, silence, role }, endTurn) {
     const request = this.protocol.request({ ...options, agent: this.agent });
     return new Promise((resolve, reject) => {
       let sent = false;
       const abort = () => fail(new Error(`no ${sent ? "response" : "connection"} in time`));
       const alarm = new Alarm(() => {
-        this.#silentAt = now();
+        if (this.alone && !(sent && role === "probe")) this.#searchUntil = now() + DOUBT;
+        // An HTTP proxy chooses a member for each request.
+        if (role === "probed") this.#pauseSearches(DOUBT);
         abort();
       });
 
@@ -197,7 +210,10 @@ export class Pool {
     this.addresses.failed(this.#addressOf.get(socket));
     this.#refusals++;
     const leaves = (this.alone && this.#refusals < REFUSALS) || this.#refusals % REFUSALS === 0;
-    if (leaves) this.#closeIdle(0);
+    if (!leaves) return;
+
+    socket.destroy();
+    this.#closeIdle(RECENT);
   }
 
   /** @param {Socket | null} socket */

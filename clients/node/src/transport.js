@@ -83,7 +83,7 @@ export class Transport {
     scope.check();
     const { authorization, endpoints } = this.settings;
     const [pool, sent] = [this.#pools[member], now()];
-    this.#refreshAt ||= sent + FIRST_REFRESH;
+    this.#refreshAt ||= sent + (pool.alone ? REFRESH_EVERY : FIRST_REFRESH);
     if (sent >= this.#refreshAt) this.#refreshNames();
 
     let response, body, socket;
@@ -95,7 +95,10 @@ export class Transport {
       return result;
     } catch (failure) {
       const error = ours(failure);
-      if (socket && CUT_OFF.includes(error.code)) pool.refused(socket);
+      const badProxy = error.code === "unreachable" && problems.get(error)?.outcome === "unknown";
+      const useless = CUT_OFF.includes(error.code) || (badProxy && pool.addresses.several);
+      if (socket && useless) pool.refused(socket);
+
       if (error.code === "unauthenticated" && this.settings.reloadToken() !== authorization) {
         return this.send(scope, request, patience, member);
       }
@@ -166,6 +169,8 @@ export class Transport {
       return result;
     }
 
+    const busy = status >= 500 ? ![501, 507].includes(status) : [408, 429].includes(status);
+    const noRoute = this.reached && !(busy || fromMember || BAD_REQUEST.includes(status));
     let error;
     if (isProblem) {
       this.reached = true;
@@ -177,11 +182,10 @@ export class Transport {
     } else {
       const text = /html/.test(`${headers["content-type"]}`) ? "" : `${body}`.slice(0, 80).trim();
       const detail = `${endpoint} didn't respond as coord does: ${status} ${text || statusMessage}`;
-      error = unreachable(detail, status < 300 || status >= 500);
+      // A proxy whose error page is missing reports a lost response as 404.
+      error = unreachable(detail, noRoute || status < 300 || status >= 500);
     }
 
-    const busy = status >= 500 ? ![501, 507].includes(status) : [408, 429].includes(status);
-    const noRoute = this.reached && !fromMember && !BAD_REQUEST.includes(status);
     if (busy || noRoute) temporary.add(error);
     else temporary.delete(error);
     if (fromMember && !busy && status !== 401) this.settings.tokenAccepted();

@@ -38,6 +38,9 @@ class Addresses:
             raise OSError("no answer from DNS in time" if lookup.is_alive() else self._failure)
         return self._known
 
+    def several(self) -> bool:
+        return len(self._known) > 1
+
     def failed(self, address: Address) -> None:
         with self._mutex:
             self._known = sorted(self._known, key=lambda each: each == address)

@@ -24,7 +24,7 @@ MAX_IDLE = 30  # seconds; a NAT may have forgotten an older connection
 # Hundreds of handshakes at once would all time out, begin again, and so starve the renewals.
 HANDSHAKES = 8
 
-RECENT = 1.0  # seconds; a connection that has responded since doesn't lead to the silent member
+RECENT = 1.0  # seconds; a connection that has responded since doesn't lead to the failed member
 DOUBT = 60  # seconds for which a balancer may still offer a silent member
 DIAL_EVERY = 1.0  # seconds between the dials of a search
 REFUSALS = 8  # in a row, before we assume that no member can serve
@@ -33,6 +33,7 @@ REFUSALS = 8  # in a row, before we assume that no member can serve
 class Connection(NamedTuple):
     http: HTTPConnection
     address: Address
+    probed: bool = False  # a search has found it for this request
 
 
 class Pool:
@@ -45,7 +46,7 @@ class Pool:
         self._turns = threading.Semaphore(HANDSHAKES)
         self._turns_of_renewals = threading.Semaphore(HANDSHAKES)  # never behind new waiters
         self._failure: OSError | None = None
-        self._silent_at = -math.inf
+        self._search_from = self._search_until = -math.inf
         self._refusals = 0
 
     def take(self, scope: Scope, timeout: float, renews: bool, reached: bool) -> Connection:
@@ -61,7 +62,7 @@ class Pool:
 
             try:
                 addresses = self.addresses.get(timeout if reached else None)
-                in_doubt = self._alone and time.monotonic() < self._silent_at + DOUBT
+                in_doubt = self._search_from <= time.monotonic() < self._search_until
                 found = self._search(scope, addresses, timeout) if in_doubt else None
                 return found or self._connect(addresses, timeout)
             except OSError as error:
@@ -69,17 +70,25 @@ class Pool:
                 raise
 
     def put(self, connection: Connection) -> None:
-        self._idle.append((connection, time.monotonic()))
+        self._idle.append((Connection(connection.http, connection.address), time.monotonic()))
 
     def served(self, round_trip: float) -> None:
         self._refusals = 0
         self.lag = min(self.lag, round_trip)
 
-    def unanswered(self, address: Address, error: Exception) -> None:
+    def unanswered(self, connection: Connection, error: Exception) -> None:
+        self._leave(connection.address)
+        if self._alone and isinstance(error, socket.timeout):
+            self._search_until = time.monotonic() + DOUBT
+            if connection.probed:  # an HTTP proxy chooses a member for each request
+                self._pause_searches(DOUBT)
+
+    def _pause_searches(self, seconds: float) -> None:
+        self._search_from = max(self._search_from, time.monotonic() + seconds)
+
+    def _leave(self, address: Address) -> None:
         self.addresses.failed(address)
         self.close_idle(RECENT)
-        if isinstance(error, socket.timeout):
-            self._silent_at = time.monotonic()
 
     def leaves(self, connection: Connection) -> bool:
         """Records that a member can't serve, and returns whether to close the connection.
@@ -90,7 +99,7 @@ class Pool:
         self._refusals += 1
         leaves = (self._alone and self._refusals < REFUSALS) or self._refusals % REFUSALS == 0
         if leaves:
-            self.close_idle(0)
+            self.close_idle(RECENT)
         return leaves
 
     def close_idle(self, age: float = MAX_IDLE) -> None:
@@ -130,6 +139,9 @@ class Pool:
             if wait([winner], DIAL_EVERY + self.lag).done or scope.cancelled.is_set():
                 break
             start_thread("coordkv dial", dial)
+
+        if winner.exception():  # a proxy may drop only the probes
+            self._pause_searches(DIAL_EVERY)
         return winner.result() if winner.result().http.sock else None
 
     def _probe(self, scope: Scope, addresses: list[Address], timeout: float) -> Connection:
@@ -143,13 +155,13 @@ class Pool:
         except (OSError, HTTPException) as error:
             connection.http.close()
             scope.check()
-            self.unanswered(connection.address, error)
+            self._leave(connection.address)
             raise OSError(str(error)) from None
         finally:
             scope.sockets.discard(sock)
 
         self.lag = time.monotonic() - sent
-        return connection
+        return connection._replace(probed=True)
 
     def _connect(self, addresses: list[Address], timeout: float) -> Connection:
         tls = self._settings.tls() if self._endpoint.scheme == "https" else None
@@ -166,7 +178,7 @@ class Pool:
             except OSError as error:
                 if from_signal_handler(error):
                     raise
-                self.unanswered(address, error)
+                self.unanswered(Connection(http, address), error)
                 # The error of another address would hide one of TLS.
                 if http.sock or address == addresses[-1]:
                     http.close()

@@ -6,6 +6,7 @@ import math
 import os
 import random
 import socket
+import sys
 import threading
 import time
 import weakref
@@ -85,6 +86,9 @@ class Scope:
 
 def start_thread(name: str, run: Callable[[], None]) -> threading.Thread | None:
     """Returns None if no thread can start, as at the exit of Python 3.12."""
+    if sys.is_finalizing():  # earlier versions would wait for ever
+        return None
+
     thread = threading.Thread(target=run, name=name, daemon=True)
     try:
         thread.start()

@@ -147,14 +147,15 @@ class Transport:
             pool.served(time.monotonic() - sent)
             return result
         except CoordError as error:
-            if error.code in CUT_OFF:
+            bad_proxy = error.code == "unreachable" and error._outcome == "unknown"
+            if error.code in CUT_OFF or (bad_proxy and pool.addresses.several()):
                 reusable = not pool.leaves(connection) and reusable
             raise
         except (OSError, HTTPException) as error:
             if from_signal_handler(error):
                 raise
             if not scope.cancelled.is_set():
-                pool.unanswered(connection.address, error)
+                pool.unanswered(connection, error)
             raise unreachable(f"{endpoint.geturl()}: {error}", sent=True) from None
         finally:
             scope.sockets.discard(sock)
@@ -166,7 +167,8 @@ class Transport:
     def _refresh_names(self) -> None:
         """When a member fails, DNS may have failed with it."""
         now = time.monotonic()
-        self._refresh_at = self._refresh_at or now + FIRST_REFRESH
+        if not self._refresh_at:
+            self._refresh_at = now + (FIRST_REFRESH if len(self._pools) > 1 else REFRESH_EVERY)
         if now >= self._refresh_at and not self.root.cancelled.is_set():
             self._refresh_at = now + REFRESH_EVERY
             for pool in self._pools:
@@ -187,6 +189,8 @@ class Transport:
             self._settings.token_accepted()
             return result
 
+        busy = status in (408, 429) or (status >= 500 and status not in (501, 507))
+        no_route = self.reached and not (busy or from_member or status in BAD_REQUEST)
         if is_problem:
             self.reached = True
             detail = ": ".join(filter(None, [fields.get("operation"), fields.get("detail")]))
@@ -197,10 +201,10 @@ class Transport:
         else:
             text = body[:80].decode(errors="replace").strip() if kind == "text/plain" else ""
             detail = f"{endpoint} didn't respond as coord does: {status} {text or response.reason}"
-            error = unreachable(detail, sent=not 300 <= status < 500)
+            # A proxy whose error page is missing reports a lost response as 404.
+            error = unreachable(detail, sent=no_route or not 300 <= status < 500)
 
-        busy = status in (408, 429) or (status >= 500 and status not in (501, 507))
-        error._temporary = busy or (self.reached and not from_member and status not in BAD_REQUEST)
+        error._temporary = busy or no_route
         if from_member and not busy and status != 401:
             self._settings.token_accepted()
         if not error._temporary:
