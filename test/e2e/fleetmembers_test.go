@@ -202,7 +202,8 @@ func (m *fleetMembers) kill(p *process) {
 func (m *fleetMembers) stop(p *process) {
 	m.forget(p)
 	if p.terminate() != 0 {
-		m.faults.add(killedMember, fmt.Sprintf("%s has ended during its stop: %v", p.name, p.cmd.ProcessState), 1)
+		m.faults.add(killedMember, fmt.Sprintf("%s has ended during its stop (%v); its log ends with:\n%s",
+			p.name, p.cmd.ProcessState, tail(p.log.String(), 600)), 1)
 	}
 }
 
