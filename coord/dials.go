@@ -24,6 +24,8 @@ const (
 	redialRefill = 20 * time.Second
 	// redialReserve of them are not for late pings, because a member is often slow before it dies.
 	redialReserve = 6
+	// starved is the lateness of a timer that shows a lack of CPU time.
+	starved = 100 * time.Millisecond
 )
 
 // redialBudget is a token bucket for additional dials. It is safe for concurrent use.
@@ -72,7 +74,8 @@ type dials struct {
 	again   []target         // addresses of the only endpoint, for the next redials
 	redial  <-chan time.Time // nil if there are none
 	budget  *redialBudget
-	reserve int // of the budget
+	reserve int         // of the budget
+	heard   atomic.Bool // bytes have arrived since the last redial was due
 
 	pending         []*contact // oldest first
 	dialed, greeted chan *contact
@@ -114,8 +117,12 @@ func (d *dials) next() *contact {
 			return d.ended(c)
 		case <-late:
 			d.dialFirst(&d.queue)
-		case <-d.redial:
-			d.dialAgain()
+		case due := <-d.redial:
+			// If a handshake makes progress, or this process is short of CPU time, one more would only
+			// make all of them time out.
+			if !d.heard.Swap(false) && time.Since(due) < starved {
+				d.dialAgain()
+			}
 		}
 	}
 	return nil
@@ -137,6 +144,8 @@ func (d *dials) dialFirst(list *[]target) bool {
 		c.link, c.err = d.e.dial(ctx, c.to, func(n int) {
 			if c.inUse.Load() {
 				d.e.alive(n)
+			} else {
+				d.heard.Store(true)
 			}
 		})
 		c.handshake = time.Since(began)

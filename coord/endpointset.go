@@ -40,6 +40,8 @@ type endpointSet struct {
 	first  int  // index of the configured endpoint to begin with
 	proven bool // it has answered
 	silent bool // a request has timed out since the last answer
+
+	doubted time.Time // when silent was last set
 }
 
 // avoidTime is how long an address comes last after a failure. Without a limit, a member that has
@@ -83,8 +85,14 @@ func (f *endpointSet) answered(e endpoint.Endpoint) {
 func (f *endpointSet) timedOut(e endpoint.Endpoint) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.configured[f.first] == e {
-		f.first = (f.first + 1) % len(f.configured)
+	if f.configured[f.first] != e {
+		return
+	}
+	f.first = (f.first + 1) % len(f.configured)
+
+	// On a slow link, a probe before each request would make each one time out.
+	if time.Since(f.doubted) > avoidTime {
+		f.doubted = time.Now()
 		f.proven, f.silent = false, true
 	}
 }

@@ -139,7 +139,17 @@ func (c *Client) failOver(
 // a request could wait long at an endpoint that accepts connections but never answers, and its outcome could be
 // unknown.
 func (c *Client) findMember(ctx context.Context) error {
-	_, err := c.Do(ctx, &Request{Method: "GET", Path: livePath})
+	probe := &Request{Method: "GET", Path: livePath}
+	if set := c.cfg.finder; set.single() {
+		ctx, cancel := share(ctx, 2)
+		defer cancel()
+		// A proxy may drop only the probe. Any other trouble shows in the request itself.
+		_, _ = c.cfg.sendHedged(ctx, set.configured[0], probe)
+		set.answered(set.configured[0])
+		return nil
+	}
+
+	_, err := c.Do(ctx, probe)
 	if _, answered := err.(*Error); answered { // a proxy may forward only a part of the API
 		return nil
 	}

@@ -29,10 +29,16 @@ type pool struct {
 	at     endpoint.Endpoint
 	client *http.Client
 
+	// The end of life closes all connections. CloseIdleConnections would miss one of HTTP/2 whose
+	// cancelled stream is still being removed.
+	life context.Context
+	end  context.CancelFunc
+
 	// Guarded by pools.mu.
 	addr   string // of the last connection; "" unless the client has resolved a name for it
 	member string // that has responded last
 	proven bool   // there has been a response
+	users  int    // requests in progress
 }
 
 // poolKey is the key of a context's pool, which a request uses instead of the current one.
@@ -54,20 +60,30 @@ func (c *config) newPool(e endpoint.Endpoint) *pool {
 	if t, ok := client.Transport.(*http.Transport); ok {
 		client.Transport = t.Clone()
 	}
-	return &pool{at: e, client: &client}
+	life, end := context.WithCancel(context.Background())
+	return &pool{at: e, client: &client, life: life, end: end}
+}
+
+// usePool returns the pool for a request. The caller must release it.
+func (c *config) usePool(ctx context.Context, e endpoint.Endpoint) *pool {
+	c.pools.mu.Lock()
+	defer c.pools.mu.Unlock()
+	p, ok := ctx.Value(poolKey{}).(*pool)
+	if !ok || p.life.Err() != nil {
+		if c.pools.current[e] == nil {
+			c.pools.current[e] = c.newPool(e)
+		}
+		p = c.pools.current[e]
+	}
+
+	p.users++
+	return p
 }
 
 func (c *config) poolFor(ctx context.Context, e endpoint.Endpoint) *pool {
-	if p, ok := ctx.Value(poolKey{}).(*pool); ok {
-		return p
-	}
-
-	c.pools.mu.Lock()
-	defer c.pools.mu.Unlock()
-	if c.pools.current[e] == nil {
-		c.pools.current[e] = c.newPool(e)
-	}
-	return c.pools.current[e]
+	p := c.usePool(ctx, e)
+	c.pools.release(p)
+	return p
 }
 
 // state returns a copy of p.
@@ -85,7 +101,7 @@ func (s *pools) drop(p *pool) {
 	}
 	s.mu.Unlock()
 
-	p.client.CloseIdleConnections()
+	s.tidy(p)
 }
 
 // adopt makes p the current pool of its endpoint.
@@ -96,14 +112,25 @@ func (s *pools) adopt(p *pool) {
 	s.mu.Unlock()
 
 	if old != nil {
-		old.client.CloseIdleConnections()
+		s.tidy(old)
 	}
 }
 
-// release closes the idle connections of p, unless it is the current pool.
 func (s *pools) release(p *pool) {
 	s.mu.Lock()
+	p.users--
+	s.mu.Unlock()
+
+	s.tidy(p)
+}
+
+// tidy closes the connections of p that no request will use.
+func (s *pools) tidy(p *pool) {
+	s.mu.Lock()
 	current := s.current[p.at] == p
+	if !current && p.users == 0 {
+		p.end()
+	}
 	s.mu.Unlock()
 
 	if !current {
@@ -118,7 +145,7 @@ func (s *pools) close() {
 	s.mu.Unlock()
 
 	for _, p := range all {
-		p.client.CloseIdleConnections()
+		s.tidy(p)
 	}
 }
 
@@ -150,12 +177,13 @@ func (c *config) sendPooled(e endpoint.Endpoint, r *Request, req *http.Request) 
 		return nil, errNoConnection
 	}
 
-	p := c.poolFor(ctx, e)
+	p := c.usePool(ctx, e)
 	resp, err := roundTrip(p.client, req.WithContext(context.WithValue(ctx, poolKey{}, p)))
 	addr := c.pools.state(p).addr
 	if err != nil {
 		overtaken := r.hedge() > 0 && time.Since(began) >= hedgeDelay
 		c.noResponse(ctx, p, err, overtaken)
+		c.pools.release(p)
 		return nil, err
 	}
 
@@ -172,7 +200,7 @@ func (c *config) sendPooled(e endpoint.Endpoint, r *Request, req *http.Request) 
 	resp.Body = pooledBody{
 		ReadCloser: resp.Body,
 		broken:     func(err error) { c.noResponse(ctx, p, err, false) },
-		release:    func() { c.pools.release(p) },
+		release:    sync.OnceFunc(func() { c.pools.release(p) }),
 	}
 	return resp, nil
 }
@@ -180,7 +208,6 @@ func (c *config) sendPooled(e endpoint.Endpoint, r *Request, req *http.Request) 
 // noResponse leaves the member of p after a request has failed. A cancellation says something about
 // the member only if the response was overdue.
 func (c *config) noResponse(ctx context.Context, p *pool, err error, overdue bool) {
-	defer c.pools.release(p)
 	timedOut := errors.Is(ctx.Err(), context.DeadlineExceeded) || errors.Is(context.Cause(ctx), context.DeadlineExceeded)
 	if ctx.Err() != nil && !timedOut && !overdue {
 		return
@@ -218,6 +245,24 @@ func (b pooledBody) Close() error {
 func (c *config) dialPooled(ctx context.Context, network, addr string) (net.Conn, error) {
 	c.finder.followNames()
 	p := ctx.Value(poolKey{}).(*pool)
+	conn, err := c.dialAddresses(ctx, p, network, addr)
+	if err != nil {
+		return nil, err
+	}
+	return &pooledConn{conn, context.AfterFunc(p.life, func() { conn.Close() })}, nil
+}
+
+type pooledConn struct {
+	net.Conn
+	forget func() bool
+}
+
+func (c *pooledConn) Close() error {
+	c.forget()
+	return c.Conn.Close()
+}
+
+func (c *config) dialAddresses(ctx context.Context, p *pool, network, addr string) (net.Conn, error) {
 	if _, named := c.finder.route(p.at); !named || addr != p.at.Authority() {
 		return c.dialer(ctx, network, addr)
 	}

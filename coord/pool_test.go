@@ -65,6 +65,7 @@ type site struct {
 	*Client
 	members [2]pipedMember
 	dials   atomic.Int32
+	closed  atomic.Int32
 	noDNS   atomic.Bool
 }
 
@@ -87,6 +88,11 @@ func newSite(t *testing.T, endpoints string, http2 bool) *site {
 			w.Header().Set("Coord-Max-State-Version", "100")
 			m.answer.Load().(http.HandlerFunc)(w, r)
 		})}
+		server.ConnState = func(_ net.Conn, state http.ConnState) {
+			if state == http.StateClosed {
+				s.closed.Add(1)
+			}
+		}
 		go server.Serve(m)
 		t.Cleanup(func() { server.Close() })
 	}
@@ -179,11 +185,11 @@ func TestPlainWriteAfterSilence(t *testing.T) {
 		if err := s.within(5*time.Second, plain); !isCode(err, op.OutcomeUnknown) || s.members[1].requests.Load() > 0 {
 			t.Errorf("got %v, want an unknown outcome and no second attempt", err)
 		}
-		must(0, s.within(5*time.Second, plain))(t)
+		must(0, s.within(10*time.Second, plain))(t)
 	})
 	atSites(t, allForms[:2], func(t *testing.T, s *site) {
 		s.members[0].answer.Store(answerAfter(time.Hour))
-		must(0, s.within(3*time.Second, plain))(t)
+		must(0, s.within(5*time.Second, plain))(t)
 	})
 }
 
@@ -233,8 +239,8 @@ func TestRefusalsCostFewConnections(t *testing.T) {
 func TestTemporaryPages(t *testing.T) {
 	for status, want := range map[int][2]bool{ // at the start, and after a member was reached
 		408: {true, true}, 429: {true, true}, 502: {true, true},
-		302: {false, true}, 401: {false, true}, 403: {false, true}, 404: {false, true}, 500: {false, true},
-		400: {}, 413: {}, 414: {}, 431: {},
+		302: {false, true}, 404: {false, true}, 500: {false, true},
+		400: {}, 401: {}, 403: {}, 413: {}, 414: {}, 431: {},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSite(t, "first", false)
@@ -256,4 +262,62 @@ func TestTemporaryPages(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A proxy whose error page is missing reports a lost response as 404.
+func TestPageDoesntRepeatPlainWrite(t *testing.T) {
+	for status, want := range map[int]op.Code{404: op.OutcomeUnknown, 403: op.Denied} {
+		atSites(t, []string{"first"}, func(t *testing.T, s *site) {
+			must(0, s.within(time.Second, readRequest()))(t)
+			s.members[0].answer.Store(proxyPage(status))
+
+			err := s.within(time.Minute, &Request{Method: "POST", Path: "/v1/txn"})
+			if n := s.members[0].requests.Load() - 1; n != 1 || !isCode(err, want) {
+				t.Errorf("got %v after %d attempts, want %v after one", err, n, want)
+			}
+		})
+	}
+}
+
+func TestProxyMayDropProbes(t *testing.T) {
+	atSites(t, []string{"first-and-other"}, func(t *testing.T, s *site) {
+		s.members[0].answer.Store(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == livePath {
+				panic(http.ErrAbortHandler)
+			}
+		}))
+		must(0, s.within(time.Millisecond, &Request{Method: "POST", Path: "/v1/txn"}))(t)
+	})
+}
+
+func TestProbesLeaveTimeOnSlowLink(t *testing.T) {
+	plain := &Request{Method: "POST", Path: "/v1/txn"}
+	atSites(t, []string{"first"}, func(t *testing.T, s *site) {
+		s.members[0].answer.Store(answerAfter(2 * time.Second))
+		s.within(time.Second, plain)
+		s.within(3*time.Second, plain) // shares its time with a probe
+		must(0, s.within(3*time.Second, plain))(t)
+	})
+}
+
+func TestRefusedSecondAttemptLeavesFirstAlone(t *testing.T) {
+	atSites(t, []string{"first-and-second"}, func(t *testing.T, s *site) {
+		s.members[0].answer.Store(answerAfter(3 * time.Second))
+		s.members[1].answer.Store(proxyPage(http.StatusTooManyRequests))
+		must(0, s.within(4*time.Second, writeRequest("k")))(t)
+	})
+}
+
+func TestTimeoutsLeaveNoConnections(t *testing.T) {
+	atSites(t, []string{"first"}, func(t *testing.T, s *site) {
+		s.members[0].answer.Store(answerAfter(time.Hour))
+		for range 50 {
+			s.within(100*time.Millisecond, readRequest())
+		}
+
+		synctest.Wait()
+		if open := s.dials.Load() - s.closed.Load(); open > 1 {
+			t.Errorf("%d connections are open, want at most one", open)
+		}
+	})
 }

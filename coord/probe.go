@@ -12,6 +12,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
+	"github.com/coord-kv/coord/internal/protocol/errcode"
 )
 
 const livePath = "/livez"
@@ -64,13 +65,16 @@ func (c *config) sendHedged(ctx context.Context, e endpoint.Endpoint, r *Request
 	var result attempt[*Answer]
 	for a := range race(ctx, attempts, delay, try, func(*Answer) {}) {
 		result = a
-		if _, answered := a.err.(*Error); a.err == nil || a.i == 0 || answered {
+		// A limit on concurrent requests may refuse the copy because of the first attempt.
+		refused := fromMember(a.err) && errcode.Of(codeOf(a.err)).Retry != errcode.Later
+		if a.err == nil || a.i == 0 || refused {
 			break
 		}
 	}
 
-	// A refusal of one attempt says nothing about the effect of the other.
-	if result.err != nil && twice.Load() && !r.harmless() {
+	// A refusal of one attempt says nothing about the effect of the other, unless both are invalid.
+	invalid := fromMember(result.err) && errcode.Of(codeOf(result.err)).Status == http.StatusBadRequest
+	if result.err != nil && twice.Load() && !r.harmless() && !invalid {
 		return nil, sentTwice{result.err}
 	}
 	return result.got, result.err
@@ -112,7 +116,7 @@ func (c *config) betterPool(ctx context.Context, silent *pool) *pool {
 				stop()
 				return
 			}
-			p.client.CloseIdleConnections()
+			c.pools.drop(p)
 		})
 		_ = wakeup.Sleep(ctx, redialDelay) // the loop checks ctx
 	}

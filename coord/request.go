@@ -271,7 +271,7 @@ func (c *config) foreignError(at endpoint.Endpoint, resp *http.Response) *Error 
 		if status < 500 {
 			e.WithCause(errBlocked)
 		}
-		if status/100 != 4 { // a proxy may have lost or replaced the member's response
+		if status != http.StatusRequestTimeout { // a proxy may have lost or replaced the member's response
 			e.Outcome = Unknown
 		}
 	case status == http.StatusBadRequest && resp.Request.Header.Get(spec.PathHeader) != "":
@@ -302,6 +302,8 @@ func (c *config) passing(resp *http.Response) bool {
 	case http.StatusRequestTimeout, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 		return true
 	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong, http.StatusRequestHeaderFieldsTooLarge:
+		return false
+	case http.StatusUnauthorized, http.StatusForbidden: // on purpose
 		return false
 	}
 

@@ -128,7 +128,7 @@ func (l *lastingClients) expectAtWork() {
 }
 
 func TestClientsOutlastProxyPage(t *testing.T) {
-	for _, status := range []int32{200, 401, 403, 404} {
+	for _, status := range []int32{200, 404} {
 		t.Run(fmt.Sprint(status), func(t *testing.T) {
 			withLastingClients(t, func(l *lastingClients) {
 				l.status.Store(status)

@@ -34,7 +34,7 @@ func libraryProxyPages(s *stage) {
 	c, relay := s.relayed(passAll)
 	var pages atomic.Int64
 	noRoute := func(*http.Request) int {
-		return []int{404, 403, 302, 200}[pages.Add(1)%4]
+		return []int{404, 405, 302, 200}[pages.Add(1)%4]
 	}
 
 	relay.refuse(noRoute)

@@ -97,7 +97,7 @@ func libraryRefusedAck(s *stage) {
 			return http.StatusServiceUnavailable // a renewal, which is repeated
 		}
 		relay.reopen()
-		return http.StatusBadRequest
+		return http.StatusForbidden
 	})
 	first.do("end")
 

@@ -812,7 +812,7 @@ var Pool = class {
 var PATIENCE = 2e3;
 var LARGE_BODY = 1e6;
 var MEMBER_HEADER = "coord-max-state-version";
-var BAD_REQUEST = [400, 413, 414, 431];
+var FINAL_PAGES = [400, 401, 403, 413, 414, 431];
 var CUT_OFF = ["no_leader", "no_quorum", "starting", "draining"];
 var REFRESH_EVERY = 6e4;
 var FIRST_REFRESH = 500;
@@ -950,7 +950,7 @@ var Transport = class {
       return result;
     }
     const busy = status >= 500 ? ![501, 507].includes(status) : [408, 429].includes(status);
-    const noRoute = this.reached && !(busy || fromMember || BAD_REQUEST.includes(status));
+    const noRoute = this.reached && !(busy || fromMember || FINAL_PAGES.includes(status));
     let error;
     if (isProblem) {
       this.reached = true;

@@ -10,7 +10,7 @@ import { Scope } from "./scope.js";
 export const PATIENCE = 2000; // of silence; a frozen member accepts connections and never responds
 const LARGE_BODY = 1_000_000; // bytes whose upload may take the whole timeout
 const MEMBER_HEADER = "coord-max-state-version"; // tells raw data from the page of another server
-const BAD_REQUEST = [400, 413, 414, 431]; // a proxy's other pages may only mean it has no member
+const FINAL_PAGES = [400, 401, 403, 413, 414, 431]; // a proxy's others may mean it has no member
 const CUT_OFF = ["no_leader", "no_quorum", "starting", "draining"]; // another member may serve
 const REFRESH_EVERY = 60_000; // between lookups of all names
 const FIRST_REFRESH = 500; // a short script needs no other address, and a lookup delays its exit
@@ -170,7 +170,7 @@ export class Transport {
     }
 
     const busy = status >= 500 ? ![501, 507].includes(status) : [408, 429].includes(status);
-    const noRoute = this.reached && !(busy || fromMember || BAD_REQUEST.includes(status));
+    const noRoute = this.reached && !(busy || fromMember || FINAL_PAGES.includes(status));
     let error;
     if (isProblem) {
       this.reached = true;

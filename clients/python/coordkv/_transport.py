@@ -21,7 +21,7 @@ from ._settings import Settings
 PATIENCE = 2.0  # seconds of silence; a frozen member accepts connections and never responds
 LARGE_BODY = 1_000_000  # bytes whose upload may take the whole timeout
 MEMBER_HEADER = "coord-max-state-version"  # tells raw data from the page of another server
-BAD_REQUEST = (400, 413, 414, 431)  # a proxy's other pages may only mean that it has no member
+FINAL_PAGES = (400, 401, 403, 413, 414, 431)  # a proxy's others may mean it has no member
 CUT_OFF = ("no_leader", "no_quorum", "starting", "draining")  # another member may serve
 REFRESH_EVERY = 60  # seconds between lookups of all names
 FIRST_REFRESH = 0.5  # seconds; a short script needs no other member's address
@@ -190,7 +190,7 @@ class Transport:
             return result
 
         busy = status in (408, 429) or (status >= 500 and status not in (501, 507))
-        no_route = self.reached and not (busy or from_member or status in BAD_REQUEST)
+        no_route = self.reached and not (busy or from_member or status in FINAL_PAGES)
         if is_problem:
             self.reached = True
             detail = ": ".join(filter(None, [fields.get("operation"), fields.get("detail")]))
