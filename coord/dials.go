@@ -75,7 +75,7 @@ type dials struct {
 	redial  <-chan time.Time // nil if there are none
 	budget  *redialBudget
 	reserve int         // of the budget
-	heard   atomic.Bool // bytes have arrived since the last redial was due
+	heard   atomic.Bool // a pending attempt has got bytes since the last redial was due
 
 	pending         []*contact // oldest first
 	dialed, greeted chan *contact
@@ -193,6 +193,7 @@ func (d *dials) greet(c *contact, late <-chan time.Time) *contact {
 }
 
 func (d *dials) ended(c *contact) *contact {
+	d.heard.Store(false)
 	i := slices.Index(d.pending, c)
 	switch {
 	case d.ctx.Err() != nil:
