@@ -2,6 +2,7 @@ package coord
 
 import (
 	"context"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -24,8 +25,8 @@ const (
 	redialRefill = 20 * time.Second
 	// redialReserve of them are not for late pings, because a member is often slow before it dies.
 	redialReserve = 6
-	// starved is the lateness of a timer that shows a lack of CPU time.
-	starved = 100 * time.Millisecond
+	// maxLateness is how late a goroutine may run in a process that has enough CPU time.
+	maxLateness = 100 * time.Millisecond
 )
 
 // redialBudget is a token bucket for additional dials. It is safe for concurrent use.
@@ -120,12 +121,18 @@ func (d *dials) next() *contact {
 		case due := <-d.redial:
 			// If a handshake makes progress, or this process is short of CPU time, one more would only
 			// make all of them time out.
-			if !d.heard.Swap(false) && time.Since(due) < starved {
+			if !d.heard.Swap(false) && !starved(due) {
 				d.dialAgain()
 			}
 		}
 	}
 	return nil
+}
+
+// starved reports whether the process is short of CPU time, by the lateness of a timer.
+func starved(due time.Time) bool {
+	runtime.Gosched() // a timer's goroutine runs ahead of those that wait
+	return time.Since(due) > maxLateness
 }
 
 // dialFirst removes the first address of a list, and dials it. It reports whether it has done so.

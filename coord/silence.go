@@ -179,7 +179,7 @@ func (e *engine) findOther(ctx context.Context, at, member string, since time.Ti
 	}
 	d.needed = func() bool { return doubt() != nil }
 	d.reserve = redialReserve
-	if d.redial == nil || !d.budget.takeAbove(d.reserve) {
+	if d.redial == nil || starved(time.Now()) || !d.budget.takeAbove(d.reserve) {
 		d.queue = slices.DeleteFunc(d.queue, func(t target) bool { return t.addr == at })
 	}
 
