@@ -562,5 +562,9 @@ func (w *WrapFlags) Limited(ctx context.Context, a *Invocation) (context.Context
 //
 // The signals are caught and not ignored, because a program that this process starts would inherit that.
 func SurviveHangup(signals ...os.Signal) {
-	signal.Notify(make(chan os.Signal, 1), signals...)
+	signal.Notify(unread, signals...)
 }
+
+// unread is shared, because it stays registered for ever. A channel from a test on virtual time
+// would crash the process at the next signal.
+var unread = make(chan os.Signal, 1)
