@@ -2,6 +2,8 @@ package coord
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"runtime"
 	"slices"
 	"sync"
@@ -55,8 +57,10 @@ type contact struct {
 	to        target
 	err       error
 	link      transport // open unless err is set
+	began     time.Time
 	handshake time.Duration
 	inUse     atomic.Bool // otherwise its bytes say nothing about the engine's member
+	underWay  atomic.Bool // the handshake has got bytes, and hasn't ended
 
 	welcome *frame.Welcome // nil before the greeting
 	greeted time.Time      // when Hello was sent
@@ -75,8 +79,7 @@ type dials struct {
 	again   []target         // addresses of the only endpoint, for the next redials
 	redial  <-chan time.Time // nil if there are none
 	budget  *redialBudget
-	reserve int         // of the budget
-	heard   atomic.Bool // a pending attempt has got bytes since the last redial was due
+	reserve int // of the budget
 
 	pending         []*contact // oldest first
 	dialed, greeted chan *contact
@@ -109,7 +112,7 @@ func (d *dials) next() *contact {
 		d.dialFirst(&d.again)
 	}
 
-	late := time.Tick(d.delay)
+	late, began := time.Tick(d.delay), time.Now()
 	for len(d.pending) > 0 {
 		select {
 		case c := <-d.dialed:
@@ -121,7 +124,7 @@ func (d *dials) next() *contact {
 		case due := <-d.redial:
 			// If a handshake makes progress, or this process is short of CPU time, one more would only
 			// make all of them time out.
-			if !d.heard.Swap(false) && !starved(due) {
+			if !slices.ContainsFunc(d.pending, d.progresses) && !starved(later(due, began)) {
 				d.dialAgain()
 			}
 		}
@@ -140,25 +143,48 @@ func (d *dials) dialFirst(list *[]target) bool {
 	if len(*list) == 0 || d.ctx.Err() != nil {
 		return false
 	}
-	c := &contact{to: (*list)[0]}
+	c := &contact{to: (*list)[0], began: time.Now()}
 	*list = (*list)[1:]
 	d.pending = append(d.pending, c)
 
-	go func() {
-		ctx, cancel := context.WithTimeout(d.ctx, d.limit)
-		defer cancel()
-		began := time.Now()
-		c.link, c.err = d.e.dial(ctx, c.to, func(n int) {
-			if c.inUse.Load() {
-				d.e.alive(n)
-			} else {
-				d.heard.Store(true)
-			}
-		})
-		c.handshake = time.Since(began)
-		d.dialed <- c
-	}()
+	go d.shakeHands(c, d.redial != nil)
 	return true
+}
+
+// shakeHands dials c. Redials slow the other handshakes down, and if all timed out, the next round
+// would fare no better. So beside redials, one that is under way gets more time.
+func (d *dials) shakeHands(c *contact, redials bool) {
+	ctx, cancel := context.WithTimeout(d.ctx, d.limit)
+	if redials {
+		cancel()
+		ctx, cancel = context.WithTimeout(d.ctx, 3*d.limit)
+		defer time.AfterFunc(d.limit, func() {
+			if !c.underWay.Load() {
+				cancel()
+			}
+		}).Stop()
+	}
+	defer cancel()
+
+	c.link, c.err = d.e.dial(ctx, c.to, func(n int) {
+		if c.inUse.Load() {
+			d.e.alive(n)
+		} else {
+			c.underWay.Store(true)
+		}
+	})
+	c.underWay.Store(false)
+	c.handshake = time.Since(c.began)
+
+	if c.err != nil && errors.Is(ctx.Err(), context.Canceled) && d.ctx.Err() == nil {
+		c.err = fmt.Errorf("%s: %w", c.to.Endpoint, context.DeadlineExceeded)
+	}
+	d.dialed <- c
+}
+
+// progresses has a limit of time, because a balancer may do the TLS handshake for a dead member.
+func (d *dials) progresses(c *contact) bool {
+	return c.underWay.Load() && time.Since(c.began) < d.limit
 }
 
 // dialAgain doesn't wait for learned endpoints, which may be out of reach from behind a balancer.
@@ -200,7 +226,6 @@ func (d *dials) greet(c *contact, late <-chan time.Time) *contact {
 }
 
 func (d *dials) ended(c *contact) *contact {
-	d.heard.Store(false)
 	i := slices.Index(d.pending, c)
 	switch {
 	case d.ctx.Err() != nil:

@@ -23,6 +23,7 @@ type balancer struct {
 type fate struct {
 	member    string
 	handshake time.Duration
+	underWay  bool // the first bytes of the handshake come at once
 	mute      bool // it gets no response after the handshake
 	cutOff    bool // it gets responses only to pings
 	err       error
@@ -76,6 +77,9 @@ func (b *balancer) dial(ctx context.Context, to target, alive func(int)) (transp
 	}
 	b.mu.Unlock()
 
+	if f.underWay {
+		alive(1)
+	}
 	select {
 	case <-ctx.Done():
 		return nil, ctx.Err()
@@ -181,6 +185,19 @@ func TestSlowMemberThatDies(t *testing.T) {
 		time.Sleep(time.Until(s.ValidUntil()) - s.TTL()/6)
 		if b.dialed() < 7 {
 			t.Errorf("%d dials before the end of its grants, want at least 7", b.dialed())
+		}
+	})
+}
+
+func TestSlowHandshakeGoesOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, c := behindBalancer(t)
+		s := must(c.Session(t.Context()))(t)
+		b.fault((*balancedLink).close, func(int) fate { return fate{handshake: 4 * time.Second, underWay: true} })
+
+		time.Sleep(6 * time.Second)
+		if state := s.State(); state.Phase != Connected || b.dialed() > 2 {
+			t.Errorf("after %d dials the session is %+v, want it connected after at most two", b.dialed(), state)
 		}
 	})
 }

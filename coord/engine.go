@@ -52,8 +52,9 @@ type engine struct {
 	cluster  uint64        // ID of the cluster at the last connection; 0 before the first one
 	seen     op.Zxid       // the newest zxid in a response or event of this cluster
 
-	phase  Phase // last one sent to states
-	behind error // why no member serves the calls and watches; nil if one does
+	phase     Phase     // last one sent to states
+	behind    error     // why no member serves the calls and watches; nil if one does
+	refusedAt time.Time // when members began to refuse the token; zero while they accept it
 
 	whyLeaving error // valid while leaving is set
 	vigil
@@ -148,6 +149,7 @@ func (e *engine) attach(l transport, t target, w *frame.Welcome, sent time.Time)
 	e.seen = max(e.seen, w.Zxid)
 	e.p.lacking = l.lacking()
 	e.p.attached(w)
+	e.refusedAt = time.Time{}
 	if e.open != nil {
 		e.session = w.Session
 		e.lease.begun(proven, w.TTL)

@@ -35,10 +35,11 @@ type pool struct {
 	end  context.CancelFunc
 
 	// Guarded by pools.mu.
-	addr   string // of the last connection; "" unless the client has resolved a name for it
-	member string // that has responded last
-	proven bool   // there has been a response
-	users  int    // requests in progress
+	addr   string    // of the last connection; "" unless the client has resolved a name for it
+	member string    // that has responded last
+	proven bool      // there has been a response
+	users  int       // requests in progress
+	heard  time.Time // of the last response, or of its creation
 }
 
 // poolKey is the key of a context's pool, which a request uses instead of the current one.
@@ -61,7 +62,7 @@ func (c *config) newPool(e endpoint.Endpoint) *pool {
 		client.Transport = t.Clone()
 	}
 	life, end := context.WithCancel(context.Background())
-	return &pool{at: e, client: &client, life: life, end: end}
+	return &pool{at: e, client: &client, life: life, end: end, heard: time.Now()}
 }
 
 // usePool returns the pool for a request. The caller must release it.
@@ -154,6 +155,7 @@ func (s *pools) responded(p *pool, resp *http.Response) (move bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p.member, p.proven = servedBy(resp), true
+	p.heard = time.Now()
 	if p.member == "" || s.current[p.at] != p {
 		return false
 	}
@@ -213,7 +215,13 @@ func (c *config) noResponse(ctx context.Context, p *pool, err error, overdue boo
 		return
 	}
 
-	c.finder.avoid(c.pools.state(p).addr)
+	// A short deadline says little, and each dropped pool stays open for its long polls.
+	state := c.pools.state(p)
+	if timedOut && time.Since(state.heard) < waitingSilence {
+		return
+	}
+
+	c.finder.avoid(state.addr)
 	if timedOut {
 		c.finder.timedOut(p.at)
 	}

@@ -187,9 +187,9 @@ func TestPlainWriteAfterSilence(t *testing.T) {
 		}
 		must(0, s.within(10*time.Second, plain))(t)
 	})
-	atSites(t, allForms[:2], func(t *testing.T, s *site) {
+	atSites(t, allForms, func(t *testing.T, s *site) {
 		s.members[0].answer.Store(answerAfter(time.Hour))
-		must(0, s.within(5*time.Second, plain))(t)
+		must(0, s.within(12*time.Second, plain))(t)
 	})
 }
 
@@ -293,8 +293,8 @@ func TestProxyMayDropProbes(t *testing.T) {
 func TestProbesLeaveTimeOnSlowLink(t *testing.T) {
 	plain := &Request{Method: "POST", Path: "/v1/txn"}
 	atSites(t, []string{"first"}, func(t *testing.T, s *site) {
-		s.members[0].answer.Store(answerAfter(2 * time.Second))
-		s.within(time.Second, plain)
+		s.members[0].answer.Store(answerAfter(2500 * time.Millisecond))
+		s.within(waitingSilence, plain)
 		s.within(3*time.Second, plain) // shares its time with a probe
 		must(0, s.within(3*time.Second, plain))(t)
 	})
@@ -318,6 +318,9 @@ func TestTimeoutsLeaveNoConnections(t *testing.T) {
 		synctest.Wait()
 		if open := s.dials.Load() - s.closed.Load(); open > 1 {
 			t.Errorf("%d connections are open, want at most one", open)
+		}
+		if n := s.dials.Load(); strings.HasSuffix(t.Name(), "http2=true") && n > 3 {
+			t.Errorf("%d dials in 5 s of short deadlines, want at most 3", n)
 		}
 	})
 }

@@ -109,7 +109,12 @@ func (e *engine) tokenRefused(err error) {
 	e.lastErr = err
 	e.fallBehind(err)
 	e.cfg.outage.failed(e.cfg.log, slog.LevelWarn, notAccepted, "error", err)
-	if e.open == nil && !waits {
+
+	// The engine has its own time, because a refusal of Ask may be long past.
+	switch {
+	case e.refusedAt.IsZero():
+		e.refusedAt = time.Now()
+	case e.open == nil && time.Since(e.refusedAt) >= tokenGrace:
 		e.p.end(err)
 	}
 }
