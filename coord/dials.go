@@ -39,6 +39,12 @@ type redialBudget struct {
 
 func (b *redialBudget) take() bool { return b.takeAbove(0) }
 
+func (b *redialBudget) spent() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return time.Until(b.full) > (redialBurst-1)*redialRefill
+}
+
 // takeAbove takes a token if reserve tokens remain.
 func (b *redialBudget) takeAbove(reserve int) bool {
 	b.mu.Lock()
@@ -159,7 +165,7 @@ func (d *dials) shakeHands(c *contact, redials bool) {
 		cancel()
 		ctx, cancel = context.WithTimeout(d.ctx, 3*d.limit)
 		defer time.AfterFunc(d.limit, func() {
-			if !c.underWay.Load() {
+			if !c.underWay.Load() || d.budget.spent() {
 				cancel()
 			}
 		}).Stop()

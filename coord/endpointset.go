@@ -56,7 +56,7 @@ func (f *endpointSet) ranked() []endpoint.Endpoint {
 }
 
 // unsure reports whether a request might go to a silent member, although there is a choice.
-func (f *endpointSet) unsure() bool {
+func (f *endpointSet) unsure(ctx context.Context) bool {
 	f.mu.Lock()
 	proven, silent := f.proven, f.silent
 	f.mu.Unlock()
@@ -67,8 +67,7 @@ func (f *endpointSet) unsure() bool {
 	case !f.single():
 		return len(f.configured) > 1
 	default:
-		_, named := f.route(e)
-		return silent || (named && e.Host != "localhost")
+		return silent || (e.Host != "localhost" && len(f.addresses(ctx, e)) > 1)
 	}
 }
 

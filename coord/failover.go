@@ -101,7 +101,7 @@ func (c *Client) failOver(
 	ctx context.Context, r *Request, hedge time.Duration, try func(context.Context, endpoint.Endpoint, *Request) (*Answer, error),
 ) (*Answer, error) {
 	set := c.cfg.finder
-	if hedge == 0 && set.unsure() {
+	if hedge == 0 && set.unsure(ctx) {
 		if err := c.findMember(ctx); err != nil {
 			return nil, err
 		}

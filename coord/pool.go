@@ -184,7 +184,10 @@ func (c *config) sendPooled(e endpoint.Endpoint, r *Request, req *http.Request) 
 	addr := c.pools.state(p).addr
 	if err != nil {
 		overtaken := r.hedge() > 0 && time.Since(began) >= hedgeDelay
-		c.noResponse(ctx, p, err, overtaken)
+		wait, _ := time.ParseDuration(r.Query.Get("wait")) // 0 unless it is a long poll
+		if notDue := ctx.Err() != nil && time.Since(began) < wait; !notDue || errors.Is(err, errNoConnection) {
+			c.noResponse(ctx, p, err, overtaken)
+		}
 		c.pools.release(p)
 		return nil, err
 	}

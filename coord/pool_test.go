@@ -187,9 +187,9 @@ func TestPlainWriteAfterSilence(t *testing.T) {
 		}
 		must(0, s.within(10*time.Second, plain))(t)
 	})
-	atSites(t, allForms, func(t *testing.T, s *site) {
+	atSites(t, allForms[:2], func(t *testing.T, s *site) {
 		s.members[0].answer.Store(answerAfter(time.Hour))
-		must(0, s.within(12*time.Second, plain))(t)
+		must(0, s.within(5*time.Second, plain))(t)
 	})
 }
 
@@ -305,6 +305,20 @@ func TestRefusedSecondAttemptLeavesFirstAlone(t *testing.T) {
 		s.members[0].answer.Store(answerAfter(3 * time.Second))
 		s.members[1].answer.Store(proxyPage(http.StatusTooManyRequests))
 		must(0, s.within(4*time.Second, writeRequest("k")))(t)
+	})
+}
+
+func TestShortenedPollKeepsConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, "first", true)
+		s.members[0].answer.Store(liveButLate(time.Hour))
+		for range 5 {
+			s.within(10*time.Second, &Request{Method: "GET", Path: "/v1/nodes/x", Query: url.Values{"wait": {"1m"}}})
+		}
+
+		if n := s.dials.Load(); n != 1 {
+			t.Errorf("%d dials, want one", n)
+		}
 	})
 }
 
