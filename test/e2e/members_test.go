@@ -56,6 +56,7 @@ func (c *cluster) startAnother() *process {
 	p := c.add(c.t)
 	p.list = before + "," + p.list
 	c.start(p)
+	c.t.Cleanup(p.kill) // c.stop would run only after the removal of its directory
 	return p
 }
 
