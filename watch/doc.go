@@ -42,7 +42,7 @@
 // whole chunks, always the oldest first.
 //
 // A stream that is behind skips the chunks in which nothing that it covers has changed (summary.go).
-// So many quiet streams that resume together unpack each chunk only once.
+// Quiet streams that resume together therefore unpack each chunk only once.
 //
 // # Limitations
 //

@@ -1,4 +1,4 @@
-// The Go client of TestAddressFaults; see addressclients_linux_test.go.
+// Command address is the Go client of TestAddressFaults; see addressclients_linux_test.go.
 package main
 
 import (
