@@ -68,7 +68,19 @@ func playScenes(scenes []*addressScene, dns *nameServer) {
 			s.addClients(dns, !losesDNS)
 		}
 		s.awaitWatches()
+		s.awaitLookups()
 		all.Go(s.play)
+	}
+}
+
+// awaitLookups waits until the clients know all addresses: Python and Node.js don't look up unused
+// names at once. A client that never does still meets the fault, so the table shows what it loses.
+func (s *addressScene) awaitLookups() {
+	end := time.Now().Add(slowest / 4)
+	for _, c := range s.cells {
+		if c.losesDNS && !happensWithin(time.Until(end), c.allNamesAnswered) {
+			fmt.Printf("%s hasn't looked up all its names\n", s.describe(c))
+		}
 	}
 }
 

@@ -72,6 +72,15 @@ func (f *addressFront) publish() {
 	}
 }
 
+func (f *addressFront) allNamesAnswered() bool {
+	for i := range f.records() {
+		if !f.dns.hasAnswered(f.host(i)) {
+			return false
+		}
+	}
+	return true
+}
+
 func (f *addressFront) silenceDNS() {
 	for i := range f.records() {
 		f.dns.set(f.host(i))

@@ -77,7 +77,10 @@ func runVisibly(t *testing.T, cmd *exec.Cmd) {
 }
 
 // nameServer is the only DNS server. The resolvers have their default timeouts.
-type nameServer struct{ names sync.Map }
+type nameServer struct {
+	names    sync.Map
+	answered sync.Map // has each dns.Question that got a response as a key
+}
 
 func startNameServer(t *testing.T) *nameServer {
 	files := map[string]string{"resolv.conf": "nameserver 127.0.0.1\n", "nsswitch.conf": "hosts: files dns\n"}
@@ -102,6 +105,17 @@ func startNameServer(t *testing.T) *nameServer {
 // set gives a name its addresses. With none, questions about it get no response.
 func (s *nameServer) set(name string, ips ...string) { s.names.Store(name+".", ips) }
 
+// hasAnswered reports whether a lookup of the name is complete. A resolver waits for both types.
+func (s *nameServer) hasAnswered(name string) bool {
+	for _, kind := range []uint16{dns.TypeA, dns.TypeAAAA} {
+		question := dns.Question{Name: name + ".", Qtype: kind, Qclass: dns.ClassINET}
+		if _, ok := s.answered.Load(question); !ok {
+			return false
+		}
+	}
+	return true
+}
+
 func (s *nameServer) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 	question := query.Question[0]
 	response := new(dns.Msg).SetReply(query)
@@ -122,4 +136,5 @@ func (s *nameServer) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 		}
 	}
 	w.WriteMsg(response)
+	s.answered.Store(question, nil)
 }
