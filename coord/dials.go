@@ -87,6 +87,8 @@ type dials struct {
 	budget  *redialBudget
 	reserve int // of the budget
 
+	redialed atomic.Bool // handshakes read it in their own goroutines
+
 	pending         []*contact // oldest first
 	dialed, greeted chan *contact
 }
@@ -165,7 +167,7 @@ func (d *dials) shakeHands(c *contact, redials bool) {
 		cancel()
 		ctx, cancel = context.WithTimeout(d.ctx, 3*d.limit)
 		defer time.AfterFunc(d.limit, func() {
-			if !c.underWay.Load() || d.budget.spent() {
+			if !c.underWay.Load() || (d.budget.spent() && !d.redialed.Load()) {
 				cancel()
 			}
 		}).Stop()
@@ -200,6 +202,7 @@ func (d *dials) dialAgain() {
 		return
 	}
 
+	d.redialed.Store(true)
 	if len(d.again) == 0 {
 		ctx, cancel := context.WithTimeout(d.ctx, lookupTime)
 		defer cancel()

@@ -11,6 +11,8 @@ import (
 const (
 	// lookupTime is how long a connection waits for DNS if it has another address to try.
 	lookupTime = 200 * time.Millisecond
+	// freshTime is how long an answer replaces another lookup, if its own took longer than that.
+	freshTime = 20 * time.Millisecond
 	// lookupInterval is the time between two lookups in the background, and the limit of each.
 	lookupInterval = time.Minute
 	// maxAnswerAge limits the use of an answer, because an address's next owner would get the token.
@@ -50,10 +52,19 @@ func (h *hostName) usable() []string {
 	return h.addrs
 }
 
+// fresh reports whether a slow lookup has just succeeded. One request can resolve a name twice, to
+// count its addresses and to dial, and must not wait twice.
+func (h *hostName) fresh() bool {
+	return h.answered.Sub(h.began) > freshTime && time.Since(h.answered) < freshTime && h.usable() != nil
+}
+
 // resolve looks a name up. It returns the last answer if DNS fails or is slow, or if ctx ends.
 func (n *nameCache) resolve(ctx context.Context, host string) ([]string, error) {
 	n.mu.Lock()
-	h := n.begin(host)
+	h := n.hosts[host]
+	if h == nil || !h.fresh() {
+		h = n.begin(host)
+	}
 	done := h.done
 	var slow <-chan time.Time
 	if h.usable() != nil {

@@ -187,6 +187,8 @@ func (c *config) sendPooled(e endpoint.Endpoint, r *Request, req *http.Request) 
 		wait, _ := time.ParseDuration(r.Query.Get("wait")) // 0 unless it is a long poll
 		if notDue := ctx.Err() != nil && time.Since(began) < wait; !notDue || errors.Is(err, errNoConnection) {
 			c.noResponse(ctx, p, err, overtaken)
+		} else if deadlinePassed(ctx) {
+			c.finder.avoid(addr) // the member may be frozen, so a new connection goes elsewhere
 		}
 		c.pools.release(p)
 		return nil, err
@@ -213,7 +215,7 @@ func (c *config) sendPooled(e endpoint.Endpoint, r *Request, req *http.Request) 
 // noResponse leaves the member of p after a request has failed. A cancellation says something about
 // the member only if the response was overdue.
 func (c *config) noResponse(ctx context.Context, p *pool, err error, overdue bool) {
-	timedOut := errors.Is(ctx.Err(), context.DeadlineExceeded) || errors.Is(context.Cause(ctx), context.DeadlineExceeded)
+	timedOut := deadlinePassed(ctx)
 	if ctx.Err() != nil && !timedOut && !overdue {
 		return
 	}
@@ -231,6 +233,10 @@ func (c *config) noResponse(ctx context.Context, p *pool, err error, overdue boo
 	if !errors.Is(err, errNoConnection) { // a slow handshake goes on, and serves the next request
 		c.pools.drop(p)
 	}
+}
+
+func deadlinePassed(ctx context.Context) bool {
+	return errors.Is(ctx.Err(), context.DeadlineExceeded) || errors.Is(context.Cause(ctx), context.DeadlineExceeded)
 }
 
 type pooledBody struct {

@@ -322,6 +322,29 @@ func TestShortenedPollKeepsConnection(t *testing.T) {
 	})
 }
 
+func TestShortenedPollLeavesFrozenAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, "first-and-second", false)
+		poll := &Request{Method: "GET", Path: "/v1/nodes/x", Query: url.Values{"wait": {"1m"}}}
+		must(0, s.within(3*time.Second, poll))(t)
+
+		s.members[0].answer.Store(answerAfter(time.Hour))
+		if s.within(3*time.Second, poll) == nil {
+			t.Fatal("the poll didn't go to the frozen member")
+		}
+		must(0, s.within(3*time.Second, poll))(t)
+	})
+}
+
+func TestFirstWriteWaitsForOneLookup(t *testing.T) {
+	atSites(t, []string{"first"}, func(t *testing.T, s *site) {
+		s.cfg.finder.names.lookup = func(ctx context.Context, host string) ([]string, error) {
+			return []string{host}, wakeup.Sleep(ctx, 150*time.Millisecond)
+		}
+		must(0, s.within(250*time.Millisecond, &Request{Method: "POST", Path: "/v1/txn"}))(t)
+	})
+}
+
 func TestTimeoutsLeaveNoConnections(t *testing.T) {
 	atSites(t, []string{"first"}, func(t *testing.T, s *site) {
 		s.members[0].answer.Store(answerAfter(time.Hour))
