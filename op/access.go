@@ -60,6 +60,9 @@ type RemoveToken struct{ Account, Name string }
 //
 // The first rule must be that of the root, and the rule of the root must grant Admin to a certificate or to an account
 // with a valid token. Otherwise the error is precondition_failed.
+//
+// From state version 9, a Path such as "/queues/shop-\x01" sets a prefix rule, which covers each
+// queue whose name begins with "shop-". No valid path has that last byte.
 type SetRule struct {
 	Path string
 	ACL  []ACL

@@ -85,6 +85,10 @@ var (
 		Summary: "Remove a rule", Detail: "The rule of `/` can only be removed last. That opens the cluster to everybody.",
 		Answer: "The rule is removed.",
 	})
+	DeletePrefixRule = newRoute[NodePath, DeletedName](Info{
+		Method: "DELETE", Path: "/v1/rules/{path}", Switch: "prefix", Needs: Administrator, Headers: administering,
+		Summary: "Remove the rule of a prefix",
+	})
 )
 
 // TokenForm describes tokens, for messages.
@@ -192,7 +196,8 @@ type IssuedToken struct {
 // RuleSettings has the parameters of PutRule.
 type RuleSettings struct {
 	NodePath
-	ACL ACL `json:"acl" in:"body" required:"true" doc:"who may do what; c and d are the permissions to create and delete a node itself"`
+	ACL    ACL  `json:"acl" in:"body" required:"true" doc:"who may do what; c and d are the permissions to create and delete a node itself"`
+	Prefix bool `json:"prefix" doc:"cover all recipes whose paths begin with this one, such as /queues/shop-; it must end in a hyphen"`
 }
 
 // RuleQuery has the parameters of ReadRule.
@@ -221,8 +226,9 @@ type Rules struct {
 
 // Rule says who may do what at a path and below it.
 type Rule struct {
-	Path string `json:"path"`
-	ACL  ACL    `json:"acl"`
+	Path   string `json:"path"`
+	ACL    ACL    `json:"acl"`
+	Prefix bool   `json:"prefix,omitempty" doc:"the rule covers all recipes whose paths begin with its path"`
 }
 
 // Rights is what an identity may do at a path.

@@ -509,6 +509,9 @@ func testAccess(m *member) {
 	m.do("PUT", "/rules/", `{"acl":[{"scheme":"user","id":"ops","perms":"cdrwa"}]}`)
 	m.token = tokens["ops"]
 	m.do("PUT", "/rules/shop", `{"acl":[{"scheme":"user","id":"ann","perms":"r"}]}`)
+	m.do("PUT", "/rules/queues/ann-?prefix", `{"acl":[{"scheme":"user","id":"ann","perms":"cdrw"}]}`)
+	m.do("POST", "/queues/ann-jobs/items", "a")
+	m.do("POST", "/queues/bob-jobs/items", "b")
 	m.do("PUT", "/rules/teams/blue/jobs", `{"acl":[{"scheme":"user","id":"ann","perms":"cdrwa"}]}`)
 
 	p := m.open("tree//secret")
@@ -540,6 +543,9 @@ func testAccess(m *member) {
 	p.see(".places", "/shopRead/teams/blue/jobsEverything")
 	p.see("[role=treeitem]", "jobs")
 	p.gone("[role=treeitem]", "permitted")
+	p.click(".places a", "/queues/ann-…")
+	p.see("[role=treeitem]", "ann-jobs")
+	p.gone("[role=treeitem]", "bob-jobs")
 	p.inspect("places")
 	p.visit("events")
 	p.see("p", "You may not watch this path")

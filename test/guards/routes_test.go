@@ -72,13 +72,14 @@ var routes = map[*spec.Info]sample{
 	spec.OfLeases.Update.Info:   {`+PATCH /leases/$session {"ttl":"1h"}`, sessions.then(`+PATCH /leases/$session {"ttl":"2h"}`)},
 	spec.OfLeases.Close.Info:    {"DELETE /leases/$session", sessions},
 
-	spec.PutAccount.Info:    {"PUT /accounts/y", account},
-	spec.DeleteAccount.Info: {"DELETE /accounts/x", account},
-	spec.PutToken.Info:      {`PUT /accounts/x/tokens/t {"token":"` + spec.NewToken() + `"}`, account},
-	spec.DeleteToken.Info:   {"DELETE /accounts/x/tokens/t", account.then("PUT /accounts/x/tokens/t")},
-	spec.PutRule.Info:       {"PUT /rules/x {" + someACL + "}", rule.then("DELETE /rules/x")},
-	spec.DeleteRule.Info:    {"DELETE /rules/x", rule},
-	spec.SetLimits.Info:     {`PUT /cluster/limits {"changed_nodes":60000}`, nothing.about("/cluster/limits")},
+	spec.PutAccount.Info:       {"PUT /accounts/y", account},
+	spec.DeleteAccount.Info:    {"DELETE /accounts/x", account},
+	spec.PutToken.Info:         {`PUT /accounts/x/tokens/t {"token":"` + spec.NewToken() + `"}`, account},
+	spec.DeleteToken.Info:      {"DELETE /accounts/x/tokens/t", account.then("PUT /accounts/x/tokens/t")},
+	spec.PutRule.Info:          {"PUT /rules/x {" + someACL + "}", rule.then("DELETE /rules/x")},
+	spec.DeleteRule.Info:       {"DELETE /rules/x", rule},
+	spec.DeletePrefixRule.Info: {"DELETE /rules/locks/x-?prefix", rule.then("PUT /rules/locks/x-?prefix {" + someACL + "}")},
+	spec.SetLimits.Info:        {`PUT /cluster/limits {"changed_nodes":60000}`, nothing.about("/cluster/limits")},
 }
 
 var otherRoutes = []*spec.Info{

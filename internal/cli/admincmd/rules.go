@@ -13,6 +13,7 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -65,12 +66,39 @@ func grants(acl spec.ACL) string {
 	return cmp.Or(strings.Join(all, " "), "(only administrators)")
 }
 
+// ruleArgs formats a rule as the arguments of "rules set" after the path.
+func ruleArgs(r *spec.Rule) string {
+	if r.Prefix {
+		return "--prefix " + grants(r.ACL)
+	}
+	return grants(r.ACL)
+}
+
+// noteScope says what a new rule covers, if that may be more or less than its author expects.
+func noteScope(a *command.Invocation, r *spec.Rule) {
+	name, stem := op.Base(r.Path), strings.TrimRight(r.Path, "*")
+	switch {
+	case r.Prefix:
+		a.Note("this covers every name that begins with %s, also %seu-jobs, unless a longer prefix or the name itself has a rule", name, name)
+	case rulekey.ValidPrefix(stem):
+		a.Note("this covers only the one name %s; for all that begin with %s, remove this rule and run: coord rules set %s --prefix %s",
+			name, op.Base(stem), command.Pasteable(stem), grants(r.ACL))
+	case strings.Contains(r.Path, "*"):
+		a.Note("* is no wildcard here, but part of a name. A rule covers everything below its path anyway; " +
+			"for names such as /queues/shop-jobs, see --prefix")
+	}
+}
+
 func setRule(g *command.Globals) *cobra.Command {
-	return g.WithFlags(&cobra.Command{
+	var prefix bool
+	c := g.WithFlags(&cobra.Command{
 		Use:   "set PATH WHO=PERMISSION...",
 		Short: "Set the rule of a path, replacing the one that it has",
 		Long: `Set the rule of a path, replacing the one that it has. The path needn't exist. A lock, a queue or another recipe is
 protected by the rule of its node, such as /locks/nightly or /queues/jobs.
+
+With --prefix, a PATH such as /queues/shop- covers every queue whose name begins with shop-. A prefix ends in a hyphen,
+and lies directly in the directory of a recipe. The rule of the exact name wins, and then the longest prefix.
 
 WHO is an account, anyone, ip:ADDRESS[/BITS], digest:NAME:HASH, sasl:NAME on the ZooKeeper port, or a certificate:
 x509:SUBJECT as openssl or Java prints it, x509:URI:NAME or x509:DNS:NAME. PERMISSION is one of these, or letters:
@@ -78,7 +106,8 @@ x509:SUBJECT as openssl or Java prints it, x509:URI:NAME or x509:DNS:NAME. PERMI
   read   r      read and watch
   write  cdrw   also create, delete and write; this is what recipes need
   admin  cdrwa  also set ACLs and quotas; on /, everything everywhere`,
-		Example: "  coord rules set / ops=admin\n  coord rules set /app shop=write anyone=read\n  coord rules set /locks/deploy x509:CN=ci=write",
+		Example: "  coord rules set / ops=admin\n  coord rules set /app shop=write anyone=read\n  coord rules set /locks/deploy x509:CN=ci=write\n" +
+			"  coord rules set /queues/shop- --prefix shop=write",
 		Args: func(c *cobra.Command, args []string) error {
 			return positional("path", "first WHO=PERMISSION, such as shop=write,")(c, args[:min(len(args), 2)])
 		},
@@ -86,7 +115,7 @@ x509:SUBJECT as openssl or Java prints it, x509:URI:NAME or x509:DNS:NAME. PERMI
 			if err := command.CheckPath(a.Cmd, args[0]); err != nil {
 				return err
 			}
-			in := spec.RuleSettings{NodePath: spec.NodePath{Path: args[0]}}
+			in := spec.RuleSettings{NodePath: spec.NodePath{Path: args[0]}, Prefix: prefix}
 			for _, arg := range args[1:] {
 				e, err := parseGrant(arg)
 				if err != nil {
@@ -97,15 +126,19 @@ x509:SUBJECT as openssl or Java prints it, x509:URI:NAME or x509:DNS:NAME. PERMI
 			r, answer, err := coord.Ask(ctx, a.Client, spec.PutRule, &in)
 			if err != nil {
 				next := listAccountsCommand
-				if in.Path != op.Root && errors.Is(err, &op.Error{Code: op.PreconditionFailed}) {
+				rootFirst := in.Path != op.Root && errors.Is(err, &op.Error{Code: op.PreconditionFailed})
+				if rootFirst || errors.Is(err, &op.Error{Code: op.BadPath}) {
 					next = "coord rules set --help"
 				}
 				return adminFailed(err, next, "set the rule of %s", in.Path)
 			}
-			a.Shown(answer.Body, r.Path+": "+grants(r.ACL))
+			a.Shown(answer.Body, r.Path+": "+ruleArgs(r))
+			noteScope(a, r)
 			return nil
 		}),
 	})
+	c.Flags().BoolVar(&prefix, "prefix", false, "cover all recipes whose paths begin with PATH, such as /queues/shop-")
+	return c
 }
 
 func listRules(g *command.Globals) *cobra.Command {
@@ -124,7 +157,7 @@ func listRules(g *command.Globals) *cobra.Command {
 			}
 			rows := [][]string{{"PATH", "GRANTS"}}
 			for _, r := range l.Rules {
-				rows = append(rows, []string{r.Path, grants(r.ACL)})
+				rows = append(rows, []string{r.Path, ruleArgs(&r)})
 			}
 			return wholeList(a, "rules", answer, rows)
 		}),
@@ -162,6 +195,8 @@ func describeRights(r *spec.Rights) string {
 		return "may do everything everywhere: administrator by this member's option super"
 	case r.Administrator:
 		return "may do everything everywhere: administrator by rule /"
+	case r.Rule != nil && r.Rule.Prefix:
+		why = "prefix rule " + r.Rule.Path
 	case r.Rule != nil:
 		why = "rule " + r.Rule.Path
 	}
@@ -183,18 +218,25 @@ func permWords(letters string) string {
 }
 
 func removeRule(g *command.Globals) *cobra.Command {
-	return g.WithFlags(&cobra.Command{
+	var prefix bool
+	c := g.WithFlags(&cobra.Command{
 		Use:     "rm PATH",
 		Short:   "Remove the rule of a path",
 		Long:    "Remove the rule of a path. The next rule above applies then. The rule of / can only be removed last, which opens the cluster.",
-		Example: "  coord rules rm /app",
+		Example: "  coord rules rm /app\n  coord rules rm /queues/shop- --prefix",
 		Args:    command.PathArgs(0),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
-			_, answer, err := coord.Ask(ctx, a.Client, spec.DeleteRule, &spec.NodePath{Path: args[0]})
-			if err != nil {
-				return adminFailed(err, listRulesCommand, "remove the rule of %s", args[0])
+			route, rule := spec.DeleteRule, "the rule of "+args[0]
+			if prefix {
+				route, rule = spec.DeletePrefixRule, "the rule of the prefix "+args[0]
 			}
-			line := "the rule of " + args[0] + " is removed"
+
+			_, answer, err := coord.Ask(ctx, a.Client, route, &spec.NodePath{Path: args[0]})
+			if err != nil {
+				return adminFailed(err, listRulesCommand, "remove %s", rule)
+			}
+
+			line := rule + " is removed"
 			if args[0] == op.Root {
 				line += ": the cluster is open to every caller"
 			}
@@ -202,4 +244,6 @@ func removeRule(g *command.Globals) *cobra.Command {
 			return nil
 		}),
 	})
+	c.Flags().BoolVar(&prefix, "prefix", false, "remove the rule that was set with --prefix")
+	return c
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/protocol/certid"
 	"github.com/coord-kv/coord/internal/protocol/jute"
+	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -131,7 +132,7 @@ func (e *export) inspectSessions() {
 
 func (e *export) inspectSettings() {
 	for rule := range e.m.Access().Rules() {
-		e.add(CannotHold, "rules; only ACLs protect their nodes afterwards", fmt.Sprintf("%.200q", rule.Path))
+		e.add(CannotHold, "rules; only ACLs protect their nodes afterwards", fmt.Sprintf("%.200q", rulekey.Text(rule.Path)))
 	}
 	for u := range e.m.Quotas() {
 		if own := e.m.Read(&op.Get{Path: jute.QuotaNode(u.Path)}, super).Data; u.Quota != parseQuota(own, true) && u.Quota != parseQuota(own, false) {

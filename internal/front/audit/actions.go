@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -110,11 +111,11 @@ func (s *Selector) action(session op.SessionID, o op.Op) (a Action, recorded boo
 	case *op.SetLimits:
 		a.Detail = fields(x.Limits)
 	case *op.SetRule:
-		a.Path, a.Detail = x.Path, entries(x.ACL)
+		a.Path, a.Detail = ofRule(x.Path, entries(x.ACL))
 	case *op.ClearHistory:
 		a.Path = x.Path
 	case *op.RemoveRule:
-		a.Path = x.Path
+		a.Path, a.Detail = ofRule(x.Path, "")
 	case *op.AddToken: // without the hash
 		a.Detail = "account=" + x.Account + " name=" + x.Token.Name
 		if x.Token.Expires != 0 {
@@ -213,4 +214,13 @@ func fields(x any) string {
 		}
 	}
 	return strings.Join(all, " ")
+}
+
+// ofRule returns the path and the detail of a change to the rule with this key.
+func ofRule(key, grants string) (path, detail string) {
+	path, isPrefix := rulekey.Split(key)
+	if isPrefix {
+		return path, strings.TrimSpace("prefix " + grants)
+	}
+	return path, grants
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/protocol/certid"
 	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -32,7 +33,7 @@ func (c caller) naming(certs byOldText) (all []health.OldSubject) {
 	for r := range c.view.Access().Rules() {
 		for _, n := range certs.onlyIn(r.ACL) {
 			if c.administers() && len(all) < maxOldSubjects {
-				all = append(all, health.OldSubject{Path: r.Path, Rule: true, Text: n.Old, Identity: n.ID, Partial: n.Partial})
+				all = append(all, health.OldSubject{Path: rulekey.Text(r.Path), Rule: true, Text: n.Old, Identity: n.ID, Partial: n.Partial})
 			}
 		}
 	}

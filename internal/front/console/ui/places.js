@@ -29,7 +29,10 @@ export function Places({ screen = 'tree' }) {
   const { rows, total } = places.use()
   return total > 0 && html`<section class="places" aria-label="Your paths">
     <div class="section"><h2>What you may use</h2><span class="note">Each path with the nodes below it, unless a nearer rule or an ACL refuses you</span></div>
-    <dl class="facts">${rows.map(p => html`<div><dt class="m"><a href=${href(screen, p.path)}><bdi>${p.path}</bdi></a></dt><dd>${inWords(p.perms)}</dd></div>`)}</dl>
+    <dl class="facts">${rows.map(p => html`<div>
+      <dt class="m"><a href=${p.prefix ? href('tree', p.path.replace(/\/[^/]*$/, '')) : href(screen, p.path)}><bdi>${p.path}</bdi>${p.prefix && '…'}</a></dt>
+      <dd>${inWords(p.perms)}${p.prefix && ' (all names with this prefix)'}</dd>
+    </div>`)}</dl>
     ${total > rows.length && html`<p class="note pager">The first ${rows.length} of ${count(total)}</p>`}
   </section>`
 }

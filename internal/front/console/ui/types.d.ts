@@ -99,7 +99,7 @@ type Upload = {
 }
 type Identity = { scheme: string; id: string }
 type Grant = Identity & { perms: string }
-type Place = { path: string; perms: string }
+type Place = { path: string; perms: string; prefix?: boolean }
 type Rights = { rules: boolean; administrator: boolean; perms: string; denied_by_acl: string }
 
 type Party = { owner: string; token: string; session?: string; since: string; until?: string; ended?: string; by?: string }

@@ -2,6 +2,7 @@ package view
 
 import (
 	"context"
+	"slices"
 
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/op"
@@ -35,6 +36,9 @@ func children(_ context.Context, x handler.Request, q *Query) (any, error) {
 		Next string  `json:"next,omitempty"`
 	}{Rows: []child{}}
 	nodes, err := childrenFrom(x, q.Name, q.From, q.Limit+1)
+	if err != nil && slices.Contains(prefixDirs(x), q.Name) {
+		nodes, err = readableChildren(x, q.Name, q.From, q.Limit+1)
+	}
 	if len(nodes) > q.Limit {
 		out.Next = op.Base(nodes[q.Limit].Path)
 	}
@@ -64,44 +68,4 @@ func ephemerals(_ context.Context, x handler.Request, q *Query) (any, error) {
 		out.Sessions += min(1, out.Nodes-before)
 	}
 	return out, nil
-}
-
-// rights shows what the caller may do at a path. It reveals no more than trying would.
-func rights(_ context.Context, x handler.Request, q *Query) (any, error) {
-	if err := op.CheckPath(q.Name); err != nil {
-		return nil, err
-	}
-	allowed, denied := handler.RightsAt(x.State(), q.Name, x.Auth())
-	a := x.State().Access()
-	return map[string]any{
-		"rules": a.HasRules(), "administrator": a.Administers(x.Auth()), "perms": allowed.String(), "denied_by_acl": denied.String(),
-	}, nil
-}
-
-// place is a path at which a rule gives the caller other permissions than above it.
-type place struct {
-	Path  string `json:"path"`
-	Perms string `json:"perms"`
-}
-
-// granted returns the caller's places, by path. Without rules, there are none.
-func granted(x handler.Request) (all []place) {
-	allowed := func(path string) op.Perm {
-		perms, _ := handler.RightsAt(x.State(), path, x.Auth())
-		return perms
-	}
-	for r := range x.State().Access().Rules() {
-		if len(r.ACL) == 0 || !op.Permits(r.ACL, x.Auth(), op.AllPerm) {
-			continue
-		}
-		if perms := allowed(r.Path); r.Path == op.Root || perms != allowed(op.Parent(r.Path)) {
-			all = append(all, place{r.Path, perms.String()})
-		}
-	}
-	return all
-}
-
-// places shows callers what they may use. It reveals only rules that name the caller, and not whether their nodes exist.
-func places(_ context.Context, x handler.Request, q *Query) (any, error) {
-	return cut(granted(x), 0, q), nil
 }

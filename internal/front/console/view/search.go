@@ -71,7 +71,11 @@ func find(_ context.Context, x handler.Request, q *Query) (any, error) {
 		return strings.Contains(strings.ToLower(op.Base(path)), name) && strings.Contains(strings.ToLower(path), text) &&
 			x.State().May(path, x.Auth(), op.Read)
 	}
-	for _, root := range readableRoots(x) {
+	roots, err := readableRoots(x)
+	if err != nil {
+		return nil, err
+	}
+	for _, root := range roots {
 		at := position{Root: root}
 		if root == q.Name {
 			at.After = q.From
@@ -98,18 +102,4 @@ func find(_ context.Context, x handler.Request, q *Query) (any, error) {
 		}
 	}
 	return out, nil
-}
-
-// readableRoots returns the tops of the subtrees that the caller may read, by path.
-func readableRoots(x handler.Request) (roots []string) {
-	readable := func(path string) bool { return x.State().May(path, x.Auth(), op.Read) }
-	if readable(op.Root) {
-		roots = append(roots, op.Root)
-	}
-	for _, p := range granted(x) {
-		if p.Path != op.Root && readable(p.Path) && !readable(op.Parent(p.Path)) {
-			roots = append(roots, p.Path)
-		}
-	}
-	return roots
 }

@@ -73,7 +73,7 @@ function Explanation({ path, identities }) {
   ]
   return html`
     <${Table} label="Your rights" columns=${columns} rows=${rows} id=${({ word = '' }) => word} />
-    ${rule && html`<${Section} title="The rule of ${rule.path} applies" /><${Grants} acl=${rule.acl} />`}
+    ${rule && html`<${Section} title="The rule of ${rule.prefix ? 'the prefix ' : ''}${rule.path} applies" /><${Grants} acl=${rule.acl} />`}
     ${rights.perms.length < permissions.length && html`<${Section} title="An administrator can look up the rule" /><${Copyable} text=${test} />`}`
 }
 

@@ -1,0 +1,47 @@
+// Package rulekey has the keys under which the state keeps access rules. The key of an ordinary
+// rule is its path. A prefix rule, such as that of all queues whose names begin with "shop-", has
+// a key that no valid path equals. So no rule of an earlier release can become a prefix rule.
+package rulekey
+
+import (
+	"strings"
+
+	"github.com/coord-kv/coord/op"
+)
+
+// mark ends the key of a prefix rule. The key thus looks like the path of a name that has this
+// prefix, no longer prefix, and no rule of its own. Code that compares the rights in the parts of
+// a subtree relies on that: it uses the key in place of all names that the rule decides.
+const mark = "\x01"
+
+// IsRecipeDir reports whether the children of a top-level directory are recipes. It repeats the
+// recipes' constants because it affects decisions: adding a name takes a new state version.
+func IsRecipeDir(name string) bool {
+	switch name {
+	case "locks", "elections", "fences", "queues", "barriers", "double-barriers", "latches",
+		"counters", "groups", "once", "services", "config":
+		return true
+	}
+	return false
+}
+
+// OfPrefix returns the key of the rule for a prefix.
+func OfPrefix(prefix string) string { return prefix + mark }
+
+// Split returns the path or the prefix of a key, and whether it is a prefix.
+func Split(key string) (path string, isPrefix bool) { return strings.CutSuffix(key, mark) }
+
+// ValidPrefix reports whether a rule can have this prefix. The final hyphen keeps "shop-" from
+// covering "shopping", and limits the lookups for a name to one for each of its hyphens.
+func ValidPrefix(prefix string) bool {
+	return strings.HasSuffix(prefix, "-") && op.CheckPath(prefix) == nil &&
+		IsRecipeDir(op.Parent(prefix)[1:])
+}
+
+// Text returns a key as messages show it.
+func Text(key string) string {
+	if prefix, ok := Split(key); ok {
+		return prefix + " (prefix)"
+	}
+	return key
+}
