@@ -136,6 +136,7 @@ type Session struct {
 	ID         op.SessionID `json:"id"`
 	Name       string       `json:"name"`
 	Identity   string       `json:"identity"`
+	Account    string       `json:"account,omitempty" doc:"the account of its client, even if that was removed; only for administrators and that account"`
 	Lease      bool         `json:"lease"`
 	TTL        Duration     `json:"ttl"`
 	Opened     op.Time      `json:"opened"`

@@ -251,8 +251,11 @@ func removeAccount(g *command.Globals) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "rm ACCOUNT",
 		Short: "Remove an account with its tokens and its entries in rules",
-		Long: `Remove an account with its tokens and its entries in rules. Its connections end within a second. Its sessions
-expire, which releases its locks. At a terminal, the command asks before it removes the last administrator's account.`,
+		Long: `Remove an account with its tokens and its entries in rules. Its connections end within a second. At a terminal,
+the command asks before it removes the last administrator's account.
+
+Its sessions and leases keep their locks until they expire, because their programs may still be at work. The command
+says how many remain, and how to end them sooner. The account's data stays.`,
 		Example: "  coord accounts rm intern",
 		Args:    positional("name of the account"),
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
@@ -275,6 +278,7 @@ expire, which releases its locks. At a terminal, the command asks before it remo
 				return adminFailed(err, listAccountsCommand, "remove the account %q", args[0])
 			}
 			a.Shown(answer.Body, out.Name+" is removed")
+			noteRemaining(ctx, a, out.Name)
 			return nil
 		}),
 	}

@@ -161,6 +161,9 @@ func sessionRows(s *spec.Session) [][]string {
 		{"id", s.ID.String()}, {"kind", what}, {"name", command.Plain(s.Name)}, {"identity", command.Plain(s.Identity)}, {"ttl", s.TTL.String()},
 		{"time_left", command.Plain(command.Span(s.TimeLeft))}, {"opened", command.Stamp(s.Opened.Std())}, {"ephemerals", fmt.Sprint(s.Ephemerals)},
 	}
+	if s.Account != "" {
+		rows = append(rows, []string{"account", s.Account})
+	}
 	if b := s.Bytes(); b != nil {
 		rows = append(rows, []string{"metadata", command.Cell(b)})
 	}
@@ -176,18 +179,24 @@ func sessionRows(s *spec.Session) [][]string {
 func (f *sessionCommands) list() *cobra.Command {
 	in := spec.SessionPage{}
 	c := &cobra.Command{
-		Use:     "ls",
-		Short:   "List the " + f.noun + "s",
+		Use:   "ls",
+		Short: "List the " + f.noun + "s",
+		Long: "List the " + f.noun + `s. Only administrators see the accounts of others. -o raw prints the table without its header
+and the accounts.`,
 		Example: "  coord " + f.noun + "s ls\n  coord " + f.noun + "s ls -o json",
 		Args:    command.NoArgs,
 		RunE: f.g.Asks(func(ctx context.Context, a *command.Invocation, _ []string) error {
-			rows := [][]string{{"ID", "KIND", "TTL", "NODES", "OPENED", "NAME"}}
+			rows := [][]string{{"ID", "KIND", "TTL", "NODES", "OPENED", "NAME", "ACCOUNT"}}
 			next, bodies, err := f.pages(ctx, a, in, func(s *spec.Session) {
 				kind := "session"
 				if s.Lease {
 					kind = "lease"
 				}
-				rows = append(rows, []string{s.ID.String(), kind, s.TTL.String(), fmt.Sprint(s.Ephemerals), command.Stamp(s.Opened.Std()), command.Plain(s.Name)})
+				row := []string{s.ID.String(), kind, s.TTL.String(), fmt.Sprint(s.Ephemerals), command.Stamp(s.Opened.Std()), command.Plain(s.Name)}
+				if a.Output != "raw" { // scripts read the rest of a line as the name, which may have spaces
+					row = append(row, command.Plain(s.Account))
+				}
+				rows = append(rows, row)
 			})
 			if err != nil {
 				return command.Failed(err, "list the %ss", f.noun)

@@ -2,6 +2,7 @@ package handler
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -23,10 +24,19 @@ func OpenedFor(s fsm.Session) string {
 	return ""
 }
 
-func newSession(s fsm.Session) spec.Session {
+// AccountOf returns the account of a session, or "" if the caller may not see it. Without rules,
+// everybody sees all sessions, but the names of accounts are still only for administrators.
+func AccountOf(v *fsm.View, s fsm.Session, auth []op.Identity) string {
+	if slices.Contains(auth, op.Identity{Scheme: "user", ID: s.Account}) || v.Access().Administers(auth) {
+		return s.Account
+	}
+	return ""
+}
+
+func newSession(v *fsm.View, s fsm.Session, auth []op.Identity) spec.Session {
 	return spec.Session{
 		ID: s.ID, Name: s.Name, Identity: s.Identity, Lease: s.Lease, TTL: spec.Duration(s.Timeout), Opened: s.Opened,
-		Ephemerals: s.EphemeralCount(), Metadata: spec.NewMetadata(s.Metadata),
+		Ephemerals: s.EphemeralCount(), Metadata: spec.NewMetadata(s.Metadata), Account: AccountOf(v, s, auth),
 	}
 }
 
@@ -58,7 +68,7 @@ func addSessions(x Request, page *spec.Sessions, in *spec.SessionPage, leases bo
 			page.Hidden++
 			continue
 		}
-		page.Sessions = append(page.Sessions, newSession(s))
+		page.Sessions = append(page.Sessions, newSession(x.State(), s, x.Auth()))
 	}
 }
 
@@ -69,7 +79,7 @@ func MaySee(v *fsm.View, s fsm.Session, auth []op.Identity) bool {
 
 // ShowSession describes a session with its ephemeral nodes. Nodes that the caller may not read are only counted.
 func ShowSession(v *fsm.View, s fsm.Session, auth []op.Identity) spec.Session {
-	out := newSession(s)
+	out := newSession(v, s, auth)
 	for path := range s.Ephemerals() {
 		if res := v.Read(&op.Exists{Path: path}, auth); res.Err != nil {
 			out.Hidden++

@@ -119,6 +119,7 @@ type Session = {
   id: string
   name: string
   identity: string
+  account?: string
   lease: boolean
   ttl: string
   opened: string

@@ -16,7 +16,7 @@ func findSessions(x handler.Request, q *Query) (page[spec.Session], error) {
 	for s := range v.Sessions(0) {
 		if !handler.MaySee(v, s, x.Auth()) {
 			hidden++
-		} else if q.Filter == "" || q.matches(s.ID.String(), s.Name, s.Identity) {
+		} else if q.Filter == "" || q.matches(s.ID.String(), s.Name, s.Identity, handler.AccountOf(v, s, x.Auth())) {
 			ids = append(ids, s.ID)
 		}
 	}
@@ -24,6 +24,7 @@ func findSessions(x handler.Request, q *Query) (page[spec.Session], error) {
 		s, _ := v.Session(id)
 		return spec.Session{
 			ID: id, Name: s.Name, Lease: s.Lease, TTL: spec.Duration(s.Timeout), Opened: s.Opened, Ephemerals: s.EphemeralCount(),
+			Account: handler.AccountOf(v, s, x.Auth()),
 		}, nil
 	})
 }

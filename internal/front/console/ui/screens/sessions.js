@@ -27,7 +27,7 @@ function Details({ name: id = '' }) {
     retype: id, button: 'End the session', done: 'Session ended', command: end, onDone: () => go('sessions'),
   })
   const facts = {
-    ID: html`<code>${id}</code>`, Identity: session.identity, Opened: date(session.opened), Timeout: duration(milliseconds(session.ttl)),
+    ID: html`<code>${id}</code>`, Account: session.account, Identity: session.identity, Opened: date(session.opened), Timeout: duration(milliseconds(session.ttl)),
     'Expires without a keep-alive in': left ? duration(milliseconds(left)) : '–', Metadata: session.metadata,
   }
   return html`
@@ -47,6 +47,7 @@ const list = {
   columns: [
     { title: 'Session', width: 112, class: 'm', cell: s => s.id },
     { title: 'Name', cell: s => html`<${Name} text=${s.name || '–'} />` },
+    { title: 'Account', width: 112, class: 'optional', cell: s => html`<${Name} text=${s.account || '–'} />` },
     { title: 'Kind', width: 80, class: 'optional', cell: s => (s.lease ? 'Lease' : 'Session') },
     { title: 'Timeout', width: 88, class: 'num optional', cell: s => duration(milliseconds(s.ttl)) },
     { title: 'Nodes', width: 72, class: 'num', cell: s => count(s.ephemerals) },

@@ -1,0 +1,64 @@
+package admincmd
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"time"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/internal/protocol/support"
+)
+
+// noteRemaining says which sessions outlive a removed account. Ending them would pass their locks
+// on while the holders still work.
+func noteRemaining(ctx context.Context, a *command.Invocation, account string) {
+	sessions, err := sessionsOf(ctx, a, account)
+	if err != nil {
+		a.Note("sessions and leases of %s may keep their locks until they expire; couldn't list them: %s", account, command.Reason(err))
+		return
+	}
+	if len(sessions) == 0 {
+		return
+	}
+
+	var nodes int
+	var longest spec.Duration
+	for _, s := range sessions {
+		nodes += s.Ephemerals
+		longest = max(longest, s.TTL)
+	}
+
+	a.Note("its sessions and leases (%d) keep their locks and other ephemeral nodes (%d) until they expire; the longest ttl is %s",
+		len(sessions), nodes, time.Duration(longest))
+	a.Note("to end them sooner, first stop its programs, and then run:")
+	a.Note(`coord sessions ls | awk '$NF == "%s" {print $1}' | xargs -r -n1 coord sessions kill`, account)
+}
+
+func sessionsOf(ctx context.Context, a *command.Invocation, account string) (all []spec.Session, _ error) {
+	var in spec.SessionPage
+	for {
+		page, answer, err := coord.Ask(ctx, a.Client, spec.ListSessions, &in)
+		if err != nil {
+			return nil, err
+		}
+
+		// In the response of members of release 0.8, no session has an account.
+		if version, _ := strconv.Atoi(answer.Header.Get(support.VersionHeader)); version < stateversion.SessionAccounts {
+			return nil, errors.New("the member's release doesn't show their accounts")
+		}
+
+		for _, s := range page.Sessions {
+			if s.Account == account {
+				all = append(all, s)
+			}
+		}
+		if page.Next == 0 {
+			return all, nil
+		}
+		in.After = page.Next
+	}
+}
