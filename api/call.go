@@ -60,6 +60,8 @@ type call struct {
 	values    [6]string // of the response's headers, see setHeader
 	ownValues int       // number of values in use
 
+	writes int // see charge
+
 	weight    int  // see weigh
 	building  bool // the call has a turn to build its response
 	onlySmall bool // see buildSmall
@@ -83,6 +85,9 @@ func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 		code = s.codeAfterHangUp(code)
 	}
 	s.metrics.RequestDone(metrics.HTTP, c.routeName(), code, s.now().Sub(start)-c.waited)
+	if c.isWrite() {
+		s.metrics.SampleWrites(&c.who.Caller, c.writes, code)
+	}
 	if c.broken {
 		panic(http.ErrAbortHandler) // net/http closes the connection
 	}

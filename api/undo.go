@@ -88,7 +88,7 @@ func (x pacedConn) Do(ctx context.Context, o op.Op) (*op.Result, error) {
 			return nil, err
 		}
 	}
-	c.s.guard.Charge(&c.who, access.Writes(o))
+	c.charge(access.Writes(o))
 	return x.conn.Do(ctx, o)
 }
 

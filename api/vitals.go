@@ -1,6 +1,8 @@
 package api
 
 import (
+	"net/http"
+
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/vitals"
 )
@@ -20,4 +22,21 @@ func (c *call) showVitals(*spec.None) error {
 func (c *call) showLog(*spec.None) error {
 	c.respondText(spec.ShowLog.Status, vitals.RecentLog(c.s.log))
 	return nil
+}
+
+// isWrite reports whether the request counts in the search for busy writers.
+func (c *call) isWrite() bool {
+	rt := c.route
+	if rt == nil || rt.spec.Method == http.MethodGet || rt.spec.Needs != spec.ByRules {
+		return false
+	}
+
+	keepsAlive := rt.unchecked || rt.spec == spec.RenewLock.Info || rt.spec == spec.RenewTerm.Info
+	return !keepsAlive && c.r.Method != http.MethodOptions
+}
+
+// charge counts the writes of a request that has several, for the account's rate and the vitals.
+func (c *call) charge(writes int) {
+	c.writes += writes
+	c.s.guard.Charge(&c.who, writes)
 }

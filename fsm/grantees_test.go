@@ -78,3 +78,25 @@ func TestPrincipalOfPortableSession(t *testing.T) {
 		}
 	}
 }
+
+// TestAccountOfZooKeeperSession: the first account counts, and doesn't become the principal.
+func TestAccountOfZooKeeperSession(t *testing.T) {
+	for version, want := range map[uint32]string{stateversion.SessionAccounts - 1: "", stateversion.SessionAccounts: "shop"} {
+		m := initial()
+		apply := func(r *op.Request) op.Result { return m.Apply(&op.Batch{Requests: []*op.Request{r}}).Results[0] }
+		apply(&op.Request{Op: &op.SetLevel{Level: version}})
+		id := apply(&op.Request{Op: &op.OpenSession{Secret: op.Hash{1}, ZooKeeper: true}}).Session.ID
+		for _, caller := range []op.Identity{{Scheme: "sasl", ID: "ann"}, {Scheme: "user", ID: "shop"}, {Scheme: "user", ID: "mail"}} {
+			apply(&op.Request{Session: id, Auth: []op.Identity{caller}, Op: &op.SetTimeout{Session: id}})
+			audit(t, m)
+		}
+
+		loaded, err := restore(checkpoint(t, m))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s, _ := loaded.Session(id); s.Account != want || s.Principal != "" {
+			t.Errorf("version %d: account %q and principal %q, want %q and none", version, s.Account, s.Principal, want)
+		}
+	}
+}

@@ -13,7 +13,7 @@ func init() {
 			{"internal/front/vitals/recorder.go", `jump.Abs() > largest.Abs()`, `jump > largest`},
 		}, "internal/cli"},
 		{"doctor-hot-paths-stay", "a full table of sampled paths never takes a new path", []edit{
-			{"internal/front/metrics/hotpaths.go", `delete(h.current, path)`, `_ = path`},
+			{"internal/front/metrics/frequent.go", `delete(h.current, key)`, `_ = key`},
 		}, "internal/front/metrics"},
 		{"health-drops-relayed", "status at one member hides the conditions of the others", []edit{
 			{"internal/protocol/health/merge.go", `m.Conditions = s.Conditions`, `m.Conditions = nil`},

@@ -35,7 +35,10 @@ func noteRemaining(ctx context.Context, a *command.Invocation, account string) {
 	a.Note("its sessions and leases (%d) keep their locks and other ephemeral nodes (%d) until they expire; the longest ttl is %s",
 		len(sessions), nodes, time.Duration(longest))
 	a.Note("to end them sooner, first stop its programs, and then run:")
-	a.Note(`coord sessions ls | awk '$NF == "%s" {print $1}' | xargs -r -n1 coord sessions kill`, account)
+
+	// Another cluster has sessions with the same ids. COORD_OUTPUT could select a form without accounts.
+	here := func(line string) string { return command.Typed(a.Cmd).SameService(a.Cmd, line) }
+	a.Note(`%s | awk '$NF == "%s" {print $1}' | xargs -r -n1 %s`, here("coord sessions ls -o table"), account, here("coord sessions kill"))
 }
 
 func sessionsOf(ctx context.Context, a *command.Invocation, account string) (all []spec.Session, _ error) {

@@ -50,7 +50,8 @@ var checks = []struct {
 }{
 	{"quorum", quorum}, {"disk-space", diskSpace}, {"memory", memory}, {"restarts", restarts},
 	{"lag", lag}, {"token", tokens}, {"subject", subjects}, {"clock", clocks},
-	{"lock-waiters", lockWaiters}, {"polling", polling}, {"versions", versions}, {"backup", backups}, {"history", histories},
+	{"lock-waiters", lockWaiters}, {"polling", polling}, {"busy-writer", busyWriters},
+	{"versions", versions}, {"backup", backups}, {"history", histories},
 	{"retries", retryLimits}, {"lock-schemes", lockSchemes}, {"imported-sessions", importedSessions}, {"incomplete", incomplete},
 }
 

@@ -74,7 +74,7 @@ type Metrics struct {
 	snapshotTimes *prometheus.HistogramVec
 
 	// For coord doctor.
-	hot                 hotPaths
+	hot, writers        frequent
 	allSyncs, slowSyncs atomic.Int64
 }
 
@@ -91,6 +91,7 @@ const (
 // New returns metrics in a new registry.
 func New() *Metrics {
 	m := &Metrics{registry: prometheus.NewRegistry()}
+	m.hot.period, m.writers.period = hotPeriod, writerPeriod
 	m.makeRequests()
 	m.makeWatches()
 	m.makeLocks()

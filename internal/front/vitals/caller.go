@@ -2,6 +2,7 @@ package vitals
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/health"
@@ -47,6 +48,24 @@ func (c caller) hotPaths(all []health.HotPath) []health.HotPath {
 		}
 	}
 	return all
+}
+
+func (c caller) busyWriters(all []health.BusyWriter) (shown []health.BusyWriter) {
+	for _, w := range all {
+		if name, ok := strings.CutPrefix(w.Client, "user:"); ok {
+			account, exists := c.view.Access().Account(name)
+			if !exists { // if its client goes on, that counts by its address
+				continue
+			}
+			w.Limit = int64(account.Rate)
+		}
+
+		if !c.administers() {
+			return []health.BusyWriter{{Rate: w.Rate}}
+		}
+		shown = append(shown, w)
+	}
+	return shown
 }
 
 func (c caller) retryUse() room.RetryUse {

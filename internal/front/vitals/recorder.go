@@ -159,6 +159,7 @@ func (r *Recorder) Report(auth []op.Identity) *health.Vitals {
 		v.MixedLocks, v.ImportedSessions = c.mixedLocks(), c.importedSessions()
 		v.Largest, v.Restricted = c.largest(), !c.administers()
 		v.Tokens, v.TokensHidden = c.tokens()
+		v.BusyWriters = c.busyWriters(r.Metrics.BusyWriters())
 		v.Retries = c.retryUse()
 		v.OldSubjects = c.oldSubjects(r.Renamed())
 	}

@@ -31,6 +31,9 @@ func (c *conn) hello(f *frame.Hello) bool {
 		code = problem.Of(err).What.Code
 	}
 	c.s.metrics.RequestDone(metrics.WebSocket, "hello", code, c.s.uptime()-start)
+	if f.Open != nil {
+		c.s.metrics.SampleWrites(&c.who().Caller, 1, code)
+	}
 	if err != nil {
 		c.failHello(f.ID, err)
 		return false

@@ -410,6 +410,12 @@ func (c *conn) appendDone(r *request) {
 		code = e.Code
 		c.s.guard.Failed(c.who(), audit.Action{Op: verb}, e)
 	}
+	switch f := r.frame.(type) {
+	case *frame.Write:
+		c.s.metrics.SampleWrites(&c.who().Caller, access.Writes(f.Op), code)
+	case *recipeRequest:
+		c.s.metrics.SampleWrites(&c.who().Caller, 1, code)
+	}
 	// Several short responses that are sent together share one reading of the clock.
 	if c.out.at == 0 || len(c.out.buf)-from > shortAnswer {
 		c.out.at = c.s.uptime()

@@ -26,6 +26,7 @@ type Vitals struct {
 
 	Largest      string        `json:"largest,omitempty" doc:"the deepest visible subtree with more than half of the data"`
 	HotPaths     []HotPath     `json:"hot_paths,omitempty" doc:"the nodes that were read most in the last one to two minutes"`
+	BusyWriters  []BusyWriter  `json:"busy_writers,omitempty" doc:"the clients that wrote most in the last 15 to 30 seconds; unless the caller is an administrator, only the rate of the busiest"`
 	BusyLocks    []BusyLock    `json:"busy_locks,omitempty" doc:"the locks with the most waiters"`
 	Tokens       []TokenExpiry `json:"tokens,omitempty" doc:"the tokens that have an expiry time"`
 	Restricted   bool          `json:"restricted,omitempty" doc:"the caller is no administrator"`
@@ -63,6 +64,15 @@ type HotPath struct {
 	Path    string   `json:"path,omitempty" doc:"absent if the caller may not read the node and its ancestors"`
 	Rate    int64    `json:"rate" doc:"reads per second, estimated from a sample"`
 	Clients []string `json:"clients,omitempty" doc:"some of the readers; only for administrators"`
+}
+
+// BusyWriter is a client that writes often.
+type BusyWriter struct {
+	Client    string   `json:"client,omitempty" doc:"user:ACCOUNT, x509:SUBJECT, sasl:NAME, or an address"`
+	Rate      int64    `json:"rate" doc:"writes per second, including those that fail, estimated from a sample"`
+	Addresses []string `json:"addresses,omitempty" doc:"some addresses of a client with a name"`
+	Error     string   `json:"error,omitempty" doc:"the error code that more than half of its writes got"`
+	Limit     int64    `json:"limit,omitempty" doc:"the rate of its account"`
 }
 
 // BusyLock is a lock with waiters.
