@@ -76,6 +76,8 @@ func TestSessionsOfAnAccount(t *testing.T) {
 		d.nodes[0].request("POST", "/v1/locks/nightly?owner=ann", "", header...)
 		client, err := coord.Dial(d.Context(), d.dialer(), coord.WithEndpoints("n1:7070"), coord.WithToken(token))
 		d.check(err)
+		_, err = client.Session(d.Context())
+		d.check(err)
 		d.shows(d.shell("coord sessions ls"), "NAME ACCOUNT\nlease…night job shop\nsession… shop")
 		client.Close()
 
