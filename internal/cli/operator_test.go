@@ -80,6 +80,7 @@ func TestSessionsOfAnAccount(t *testing.T) {
 		d.check(err)
 		d.shows(d.shell("coord sessions ls"), "NAME ACCOUNT\nlease…night job shop\nsession… shop")
 		client.Close()
+		time.Sleep(time.Minute) // for the end of its session
 
 		d.must("coord leases grant --ttl 20h")
 		d.shows(d.shell("coord sessions show "+id), "account shop")

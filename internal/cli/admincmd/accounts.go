@@ -278,6 +278,9 @@ says how many remain, and how to end them sooner. The account's data stays.`,
 				return adminFailed(err, listAccountsCommand, "remove the account %q", args[0])
 			}
 			a.Shown(answer.Body, out.Name+" is removed")
+			if err := a.Out.Flush(); err != nil { // before the notes
+				return err
+			}
 			noteRemaining(ctx, a, out.Name)
 			return nil
 		}),
