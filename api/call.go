@@ -51,6 +51,7 @@ type call struct {
 	bodyOver   bool // the body was read to its end, or timed out
 	replied    bool
 	broken     bool  // the request failed after its response had begun
+	overRate   error // see throttle
 	overBudget error // why the response didn't fit into the memory budget
 
 	// Limits of the state; see awaitState.
@@ -79,6 +80,7 @@ func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	defer s.metrics.RequestEnded(metrics.HTTP)
 	c.setCommonHeaders()
 	err := c.run()
+	c.slowFailure(err)
 	c.limitUnreadBody()
 	code := c.finish(err)
 	if err != nil && c.r.Context().Err() != nil {
@@ -577,6 +579,9 @@ func (c *call) proposeWithKey(session op.SessionID, key *op.Key, o op.Op) (*op.R
 		return nil, err
 	}
 	c.setKeyed(key)
+	if err := c.checkRate(session, o); err != nil {
+		return nil, err
+	}
 	ctx, cancel := c.withTimeout()
 	defer cancel()
 	res := c.submit(ctx, &op.Request{Session: session, Key: key, Op: handler.Fenced(checks, o)})

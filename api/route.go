@@ -17,6 +17,8 @@ type route struct {
 	uncounted   bool       // Limits.Requests doesn't count it, because it may wait for a long time or must always be answered
 	lasts       bool       // it may wait for a long time, or hold something
 	unthrottled bool       // the rate of an account doesn't apply, because it keeps something alive or ends it
+	releases    bool       // see releasing
+	mayFinish   bool       // see call.throttle
 	vital       bool       // see isVital
 	ignoresKey  bool       // see ignoringKey
 	unchecked   bool       // see keepingAlive
@@ -69,6 +71,18 @@ func stateful(rt route) route {
 
 func unthrottled(rt route) route {
 	rt.unthrottled = true
+	return rt
+}
+
+// releasing marks a route that ends a grant. It is vital, and the rate counts only its failures.
+func releasing(rt route) route {
+	rt.releases = true
+	return unthrottled(rt)
+}
+
+// mayFinish is for a route that writes only through proposeWithKey.
+func mayFinish(rt route) route {
+	rt.mayFinish = true
 	return rt
 }
 

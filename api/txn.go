@@ -11,7 +11,9 @@ import (
 // runTxn executes "ops" if all "checks" succeed, otherwise "else". If one operation fails, none has an effect.
 func (c *call) runTxn(in *spec.Txn) error {
 	t := in.Op()
-	c.charge(access.Writes(t))
+	if c.overRate == nil {
+		c.charge(access.Writes(t))
+	}
 	res, err := c.do(t)
 	if err != nil {
 		return err

@@ -15,8 +15,7 @@ import (
 // isVital reports whether the requests of a route are vital.
 func isVital(rt *route) bool {
 	others := []*spec.Info{
-		spec.BreakLock.Info, spec.LeaveGroup.Info, spec.LeaveBarrier.Info, spec.DeregisterInstance.Info, spec.UpdateInstance.Info,
-		spec.AckItem.Info, spec.ReturnItem.Info, spec.ReleaseItem.Info, spec.FailItem.Info,
+		spec.BreakLock.Info, spec.UpdateInstance.Info,
 		spec.ShowMetrics.Info, spec.ShowVersion.Info, spec.ShowLog.Info, spec.WhoAmI.Info,
 		spec.ListSessions.Info, spec.ListLeases.Info, spec.RaiseLevel.Info,
 		spec.ListQuotas.Info, spec.ReadQuota.Info, spec.PutQuota.Info, spec.DeleteQuota.Info,

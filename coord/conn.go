@@ -42,8 +42,13 @@ func (c conn) Do(ctx context.Context, o op.Op) (*op.Result, error) {
 }
 
 func (c conn) DoOnce(ctx context.Context, o op.Op, key string) (*op.Result, error) {
+	role, wanted := roleOf(o), recipe.Wanted(ctx)
+	if role == acquiring && wanted != nil {
+		defer context.AfterFunc(wanted, c.t.e.signal)()
+	}
+
 	for tries := 1; ; tries++ {
-		a := c.t.e.do(ctx, &call{o: o, key: key})
+		a := c.t.e.do(ctx, &call{o: o, key: key, role: role, wanted: wanted})
 		if key != "" || codeOf(a.err) != op.WindowFull || tries == windowTries {
 			return a.result, a.err
 		}

@@ -15,7 +15,8 @@
 //     until it gets a response. It doesn't retry other writes that it has already sent: if the response is lost, the error is
 //     [ErrOutcomeUnknown].
 //   - Writes of a Session without an IdempotencyKey take effect in the order of the calls, if each call began after the
-//     one before it. The client sends them without waiting for earlier responses.
+//     one before it. The client sends them without waiting for earlier responses. Only a recipe's
+//     request for a lock, item or other grant can be overtaken, while the account's rate refuses it.
 //   - A watch yields every change after its position, exactly once and in order, or ends with an error, such as
 //     [ErrHistoryGone]. While no member serves it, [Client.State] or [Session.State] is Suspended.
 //   - A Session's Context ends before the cluster can end the session because of its timeout, by the local monotonic

@@ -61,12 +61,15 @@ func (p *pipeline) mayTake(l lane) bool {
 
 // mayTakeOrdered reports whether the next ordered request may be sent.
 func (p *pipeline) mayTakeOrdered() bool {
-	refused := p.refused || p.rests.ordered.active
-	if p.sent == len(p.ordered) || refused || p.sent >= p.window || p.inFlight() >= p.room {
+	if p.sent == len(p.ordered) || p.refused || p.sent >= p.window || p.inFlight() >= p.room {
 		return false
 	}
 
 	c := p.ordered[p.sent]
+	if p.rests.ordered.active && !p.skipsPause(c) {
+		return false
+	}
+
 	read := p.readGuess.of(p.gets+c.cost.gets, p.getters+min(c.cost.gets, 1))
 	fits := p.stored+c.cost.answer+read <= storedBytes
 	return p.sent == 0 || (fits && p.upload.admits(c))

@@ -219,5 +219,5 @@ func (e *engine) endWatch(s *subscription, pos op.Zxid, err *op.Error) {
 	}
 	s.detached()
 	e.p.resting = append(e.p.resting, s)
-	e.p.rests.watches.refuse()
+	e.p.rests.watches.refuse(err)
 }

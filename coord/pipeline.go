@@ -1,6 +1,7 @@
 package coord
 
 import (
+	"context"
 	"maps"
 	"slices"
 
@@ -82,6 +83,11 @@ type call struct {
 	retried     bool            // it has been there
 	refusal     *op.Error       // of an ordered request, while those sent after it are unanswered
 	done        chan answer     // has a buffer of one, so that finish never blocks
+
+	// See rate.go.
+	role     role
+	wanted   context.Context // may be nil
+	overRate bool            // the rate was the reason of its last refusal
 }
 
 type answer struct {
@@ -147,6 +153,9 @@ func (p *pipeline) add(c *call) {
 		p.ordered = append(p.ordered, c)
 		return
 	}
+
+	// All writes share the rate, so a new one would take what the refused ones are waiting for.
+	c.resting = c.read == nil && p.rests.free.overRate != nil
 	p.enqueue(c)
 }
 
@@ -312,15 +321,15 @@ func (p *pipeline) reply(f *frame.Reply) verdict {
 		return p.replyOrdered(c, f)
 	case c == p.bye && err != nil && (transient(err.Code) || err.Outcome == op.Unknown || behind(err.Code)):
 		c.id = 0 // take sends it again; it isn't a write, and must not get into free
-		p.rests.ordered.refuse()
+		p.rests.ordered.refuse(err)
 		return again(err)
 	case err != nil && transient(err.Code) && (err.Outcome == op.Refused || c.read != nil):
 		c.id, c.maybeLogged = 0, c.maybeLogged && c.key != "" // an earlier attempt with this key may have taken effect
-		p.retry(c)
+		p.retry(c, err)
 		return again(err)
 	case err != nil && err.Outcome == op.Unknown && c.key != "" && !lasting(err.Code):
 		c.id = 0
-		p.retry(c)
+		p.retry(c, err)
 		return again(err) // the key makes a retry safe on this connection too
 	}
 
@@ -354,6 +363,7 @@ func (p *pipeline) replyOrdered(c *call, f *frame.Reply) verdict {
 		return move // it is sent again with the same number
 	case err != nil && err.Outcome == op.Refused:
 		c.refusal, p.refused = err, true
+		c.overRate = err.Code == op.RateLimited
 		return p.settle()
 	}
 	i := slices.Index(p.ordered[:p.sent], c)
@@ -393,7 +403,7 @@ func (p *pipeline) settle() verdict {
 	p.next = under[0].seq
 	p.rejectFrom(0)
 	if transient(first.Code) {
-		p.rests.ordered.refuse()
+		p.rests.ordered.refuse(first)
 		return again(first)
 	}
 	if behind(first.Code) {

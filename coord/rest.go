@@ -1,9 +1,14 @@
 package coord
 
-import "time"
+import (
+	"time"
+
+	"github.com/coord-kv/coord/op"
+)
 
 // What a busy member has refused rests before it is sent again, and all other requests go on. Only
-// the ordered writes of a session wait behind a refused one.
+// the ordered writes of a session wait behind a refused one, and new writes behind those that the
+// account's rate has refused.
 //
 // Those of a kind rest together, and keep their order. With a pause for each, the request that has
 // waited longest would try least often, and lose each free place to newer ones.
@@ -15,11 +20,16 @@ type rest struct {
 	began    time.Time // zero until the engine has seen the pause
 	share    float64   // of the longest pause; random
 	ended    time.Time // of the previous pause
+	overRate *op.Error // the last refusal, if the rate was its reason
 }
 
-func (r *rest) refuse() {
+func (r *rest) refuse(err *op.Error) {
 	r.active = true
 	r.refusals++
+	r.overRate = nil
+	if err.Code == op.RateLimited {
+		r.overRate = err
+	}
 }
 
 // advance ends the pause if it is over. Otherwise it calls until with its end.
@@ -50,14 +60,15 @@ type rests struct {
 }
 
 // retry queues a refused request without an order.
-func (p *pipeline) retry(c *call) {
+func (p *pipeline) retry(c *call, err *op.Error) {
 	c.resting, c.retried = true, true
-	p.rests.free.refuse()
+	p.rests.free.refuse(err)
 	p.enqueue(c)
 }
 
 // advanceRests queues what has rested enough, and calls until with the ends of the other pauses.
 func (p *pipeline) advanceRests(now time.Time, float func() float64, until func(time.Time)) {
+	p.giveWay()
 	p.rests.ordered.advance(now, float, until)
 	p.rests.free.advance(now, float, until)
 	p.rests.watches.advance(now, float, until)

@@ -59,6 +59,20 @@ func DeleteOwn(c Conn, paths ...string) error {
 	return nil
 }
 
+type wantedKey struct{}
+
+// WantedUntil returns ctx for an acquisition whose outcome must be known. Once wanted has ended, a
+// Conn may give it up if it has certainly had no effect.
+func WantedUntil(ctx, wanted context.Context) context.Context {
+	return context.WithValue(ctx, wantedKey{}, wanted)
+}
+
+// Wanted returns the second argument of WantedUntil, or nil.
+func Wanted(ctx context.Context) context.Context {
+	wanted, _ := ctx.Value(wantedKey{}).(context.Context)
+	return wanted
+}
+
 // Keyer is a Conn that can send idempotency keys.
 type Keyer interface {
 	// DoOnce is like Do, but returns the first result if the key was used before.

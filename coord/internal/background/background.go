@@ -50,7 +50,7 @@ func Obtain[T any](
 		if err := Wait(ctx, c); err != nil {
 			return none, fmt.Errorf("%w: %w", op.Errorf(op.Timeout, "not done, because an earlier call is still in progress"), err)
 		}
-		return get(ctx)
+		return get(recipe.WantedUntil(ctx, ctx))
 	}, undo)
 }
 

@@ -215,7 +215,7 @@ func setAccount(g *command.Globals) *cobra.Command {
 		Long: `Limit the writes of an account. Further writes get rate_limited; commands and the Go client then wait and retry.
 
 Opening a session and a request to a recipe's route count as one write. The Go client runs recipes itself, so each of its
-writes counts. Keep-alives, renewals, releases and resuming a session don't count.
+writes counts. Keep-alives, renewals, releases, acknowledgements and resuming a session pass an exhausted rate.
 
 A transaction counts once for each write in its branch with more writes, and a configuration once for each changed key.
 Such a request is accepted whole, and the account's next writes are refused until the rate has made up for it.`,

@@ -7,7 +7,7 @@
 //  1. Make a [Caller], and pass its certificate to [Guard.Certify] and its credentials to [Guard.Login].
 //  2. [Guard.Admit] the caller. If the connection or request may last, [Guard.Follow] it.
 //  3. [Guard.Throttle] each write and each new session, and [Guard.Charge] a transaction. Send the request with [Guard.Do], or
-//     between [Guard.Begin] and [Write.End].
+//     between [Guard.Begin] and [Write.End]. Refuse no write that [Guard.Finishes].
 //  4. [Guard.Count] each request, and report errors to [Guard.Failed].
 package access
 

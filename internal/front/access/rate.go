@@ -2,6 +2,7 @@ package access
 
 import (
 	"sync"
+	"time"
 
 	"golang.org/x/time/rate"
 
@@ -11,7 +12,42 @@ import (
 // rates has a token bucket for each account with a rate. It holds the writes of one second.
 type rates struct {
 	mu      sync.Mutex
-	buckets map[string]*rate.Limiter
+	buckets map[string]*bucket
+}
+
+type bucket struct {
+	*rate.Limiter
+
+	mu     sync.Mutex
+	since  time.Time
+	passes map[subject]int // writes above the rate, in the second from since
+}
+
+// subject is the grant that a write above the rate is about, or else its session.
+type subject struct {
+	path    string
+	token   op.Zxid
+	session op.SessionID
+}
+
+// maxPasses is enough for a release with all its fallbacks. It is for each subject, so that a loop
+// of failing releases doesn't hinder the account's other programs.
+const maxPasses = 8
+
+// pass counts a write above the rate, and reports whether its subject may have another one.
+func (g *Guard) pass(c *Caller, s subject) bool {
+	b, now := g.bucket(c), g.cfg.Now()
+	if b == nil {
+		return true
+	}
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if now.Sub(b.since) >= time.Second {
+		b.since, b.passes = now, map[subject]int{}
+	}
+	b.passes[s]++
+	return b.passes[s] <= maxPasses
 }
 
 // Throttle counts one write of the caller, or returns rate_limited. A request of a recipe counts once, before it begins:
@@ -58,7 +94,7 @@ func allWrites(ops []op.Op) (n int) {
 }
 
 // bucket returns the bucket of the caller's account, or nil if it has no rate.
-func (g *Guard) bucket(c *Caller) *rate.Limiter {
+func (g *Guard) bucket(c *Caller) *bucket {
 	if c.token == nil {
 		return nil
 	}
@@ -69,15 +105,15 @@ func (g *Guard) bucket(c *Caller) *rate.Limiter {
 	return g.rates.bucket(account.Name, int(account.Rate))
 }
 
-func (r *rates) bucket(account string, limit int) *rate.Limiter {
+func (r *rates) bucket(account string, limit int) *bucket {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	b := r.buckets[account]
 	if b == nil || b.Burst() != limit {
 		if r.buckets == nil || len(r.buckets) > op.MaxAccounts { // then some belong to removed accounts
-			r.buckets = map[string]*rate.Limiter{}
+			r.buckets = map[string]*bucket{}
 		}
-		b = rate.NewLimiter(rate.Limit(limit), limit)
+		b = &bucket{Limiter: rate.NewLimiter(rate.Limit(limit), limit)}
 		r.buckets[account] = b
 	}
 	return b

@@ -142,10 +142,11 @@ func (c *conn) admit(k *recipeRequest) error {
 	most := maxRecipeRequests
 	if !k.acquires {
 		most *= 2
-	} else if err := c.s.guard.Throttle(c.who()); err != nil {
-		return err
 	}
 	if k.lasts() {
+		if err := c.s.guard.Throttle(c.who()); err != nil && !c.regains(k) {
+			return err
+		}
 		if err := c.s.frontend.Polls.Take(c.who().Client, 1); err != nil {
 			return err
 		}
@@ -163,6 +164,11 @@ func (c *conn) admit(k *recipeRequest) error {
 		Code: op.Overloaded, Limit: maxRecipeRequests,
 		Detail: "too many lock requests on this connection; open another one",
 	}
+}
+
+// regains reports whether k asks again for what the session had on an earlier connection.
+func (c *conn) regains(k *recipeRequest) bool {
+	return c.session.resumedAt != 0 && c.s.guard.Regains(c.who(), c.session.ID(), k.dir, c.session.resumedAt)
 }
 
 // lasts reports whether the request may wait, or watch what it holds.

@@ -33,21 +33,31 @@ func (c *conn) startWrite(r *request, w *frame.Write) {
 		req.Key = c.idempotencyKey(frontend.Principal(c.session.ID(), c.who().Auth), w)
 		r.repeat = true // this member can't know whether the key was used before
 	}
-	if err := c.s.guard.Throttle(c.who()); err != nil {
-		c.finishWith(r, err)
+	overRate := c.s.guard.Throttle(c.who())
+	if overRate != nil && !c.passesRate(w) {
+		c.finishWith(r, overRate)
 		return
 	}
 	if !r.repeat && handler.SeemsTooLarge(c.s.backend, w.Op) {
 		c.viewLater(r, op.ReadOptions{Level: op.Linearizable}) // result refuses it
 		return
 	}
-	c.s.guard.Charge(c.who(), access.Writes(w.Op))
+	if overRate == nil {
+		c.s.guard.Charge(c.who(), access.Writes(w.Op))
+	}
 	// After Throttle: a number that was refused here has reached no leader, so its retry is no repetition.
 	if w.Seq != 0 {
 		r.seq = w.Seq
 		c.session.seq.submit(w.Seq)
 	}
 	c.doLater(r, req)
+}
+
+// passesRate reports whether w finishes work, or only fetches a response after a reconnect. A
+// client can't go on without that response.
+func (c *conn) passesRate(w *frame.Write) bool {
+	decided := w.Seq != 0 && w.Seq <= c.session.seq.used.Load()
+	return decided || c.s.guard.Finishes(c.who(), c.session.ID(), w.Op, nil)
 }
 
 // doLater submits a write, which is answered when it was decided. It has no effect once the session has moved.

@@ -108,6 +108,41 @@ func TestRate(t *testing.T) {
 	})
 }
 
+// TestRateSparesReleases: above the rate, a client deletes its nodes and keeps its session.
+func TestRateSparesReleases(t *testing.T) {
+	run(t, nil, func(w *world) {
+		w.addAccount(0)
+		c := w.connect()
+		c.call(jute.OK, jute.OpAuth, digest(token))
+		const item, claim = "/q/entries/entry-0000000001", "/q/taken/entry-0000000001"
+		w.admin(&op.Create{Path: item, Parents: true})
+		w.admin(&op.Create{Path: op.Parent(claim)})
+		c.call(jute.OK, jute.OpCreate, newNode(claim, jute.Ephemeral))
+		c.call(jute.OK, jute.OpCreate, newNode("/lock", jute.Ephemeral))
+
+		w.admin(&op.SetAccount{Name: "shop", Rate: 1})
+		c.call(jute.OK, jute.OpMulti, multi(jute.OpSetData, slices.Repeat([][]byte{set("/", nil)}, 1000)...))
+		deletion := func(path string) []byte { return jute.AppendInt(text(path), -1) }
+		c.call(jute.OK, jute.OpDelete, deletion("/lock"))
+		c.call(jute.OK, jute.OpMulti, multi(jute.OpDelete, deletion(item), deletion(claim)))
+
+		c.Send(jute.OpDelete, deletion("/q/taken"))
+		for range 9 {
+			c.Send(jute.OpPing, nil)
+			c.Flush()
+			time.Sleep(timeout / 3)
+		}
+		if !w.alive(c) {
+			t.Error("the session has expired, want pings behind a waiting write to keep it")
+		}
+
+		c = w.resume(c.Session)
+		c.call(jute.OK, jute.OpAuth, digest(token))
+		c.call(jute.OK, jute.OpExists, read("/q/taken", false))
+		c.call(jute.OK, jute.OpCloseSession, nil)
+	})
+}
+
 // inDebt returns n clients whose account has used up its rate for a long time. Each has sent a write, which waits.
 func (w *world) inDebt(n int) (all []*client) {
 	w.addAccount(1)

@@ -115,3 +115,9 @@ func Blocks(name string) bool {
 	_, numbered := Number(name)
 	return name == MinHold || (numbered && scheme != "")
 }
+
+// MarkerSuffix follows the name of a semaphore's waiter in the name of its marker.
+const MarkerSuffix = ".waits"
+
+// IsMarker reports whether path is that of a waiter's marker.
+func IsMarker(path string) bool { return strings.HasSuffix(path, MarkerSuffix) }

@@ -58,7 +58,7 @@ func InTurn(ctx context.Context, c recipe.Conn, thing string, plan func() ([]op.
 	var last failure
 	for same, n := 0, 0; n < limit && same < standstill; n++ {
 		if queues && n == crowded {
-			p, err := waitqueue.Enter(c, thing)
+			p, err := waitqueue.Enter(ctx, c, thing)
 			if err == nil {
 				defer func() { recipe.CleanupFailed(c, p.Leave()) }()
 				err = p.First(ctx)

@@ -84,7 +84,7 @@ func (l *Lock) awaitOrphan(ctx context.Context, p *queuePosition) error {
 		case err != nil:
 			return err
 		case heir:
-			return l.requeue(p)
+			return l.requeue(ctx, p)
 		}
 		var came []string
 		var gone bool
@@ -151,13 +151,13 @@ func (l *Lock) isReclaimer(p *queuePosition, name string, data []byte, stat *op.
 }
 
 // requeue moves p to the end of the wait queue.
-func (l *Lock) requeue(p *queuePosition) error {
+func (l *Lock) requeue(ctx context.Context, p *queuePosition) error {
 	id, err := newID(l.rand)
 	if err != nil {
 		return err
 	}
 	prefix, _ := l.spec.Mode.prefix(namingScheme(p.name()), id, l.spec.Slots)
-	q, err := l.enter(prefix, nil, l.leaving(p)...)
+	q, err := l.enter(ctx, prefix, nil, l.leaving(p)...)
 	if err == nil {
 		*p = *q
 	}

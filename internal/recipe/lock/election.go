@@ -112,7 +112,7 @@ func (e *Election) campaign(ctx context.Context) (*Term, error) {
 	if err := ctx.Err(); errors.Is(err, context.Canceled) {
 		return nil, e.heldError(err)
 	}
-	p, err := e.enterQueue(nil)
+	p, err := e.enterQueue(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +131,7 @@ func (e *Election) campaign(ctx context.Context) (*Term, error) {
 }
 
 // enterQueue enters the wait queue. With leave, it leaves the old position in the same transaction, and keeps its time of arrival.
-func (e *Election) enterQueue(leave *queuePosition) (*queuePosition, error) {
+func (e *Election) enterQueue(ctx context.Context, leave *queuePosition) (*queuePosition, error) {
 	id, err := newID(e.rand)
 	if err != nil {
 		return nil, err
@@ -148,7 +148,7 @@ func (e *Election) enterQueue(leave *queuePosition) (*queuePosition, error) {
 	}
 	queue := e.waitQueue
 	queue.data = e.nodeData(arrived)
-	p, err := queue.enter(prefix, nil, before...)
+	p, err := queue.enter(ctx, prefix, nil, before...)
 	if err != nil {
 		return nil, err
 	}
@@ -182,7 +182,7 @@ func (e *Election) win(ctx context.Context, p **queuePosition) (*Term, error) {
 			err = e.waitForPredecessor(ctx, *p)
 		}
 		if errors.Is(err, &op.Error{Code: op.NotHolder}) {
-			*p, err = e.back(*p)
+			*p, err = e.back(ctx, *p)
 		}
 		if t != nil || err != nil {
 			return t, err
@@ -191,8 +191,8 @@ func (e *Election) win(ctx context.Context, p **queuePosition) (*Term, error) {
 }
 
 // back enters the wait queue again, after another client has removed the candidate.
-func (e *Election) back(p *queuePosition) (*queuePosition, error) {
-	q, err := e.enterQueue(nil)
+func (e *Election) back(ctx context.Context, p *queuePosition) (*queuePosition, error) {
+	q, err := e.enterQueue(ctx, nil)
 	if err != nil {
 		return p, err
 	}
@@ -245,7 +245,7 @@ func (e *Election) lead(ctx context.Context, p **queuePosition) (*Term, error) {
 		return nil, err
 	}
 	if yield {
-		q, err := e.enterQueue(*p)
+		q, err := e.enterQueue(ctx, *p)
 		if err == nil {
 			*p = q
 		}

@@ -177,7 +177,7 @@ func (l *Lock) acquire(ctx context.Context, wait bool) (*Grant, error) {
 	if err := ctx.Err(); errors.Is(err, context.Canceled) {
 		return nil, l.heldError(err)
 	}
-	p, err := l.join(wait && l.seemsTaken())
+	p, err := l.join(ctx, wait && l.seemsTaken())
 	if err != nil {
 		return nil, err
 	}
@@ -229,7 +229,7 @@ func (l *Lock) expectWait() {
 
 // join enters the wait queue with a name that the other participants recognise. Unless the spec has a naming scheme, the
 // first participant determines it. That one may have changed in the meantime, so join makes several attempts.
-func (l *Lock) join(willWait bool) (*queuePosition, error) {
+func (l *Lock) join(ctx context.Context, willWait bool) (*queuePosition, error) {
 	id, err := newID(l.rand)
 	if err != nil {
 		return nil, err
@@ -246,7 +246,7 @@ func (l *Lock) join(willWait bool) (*queuePosition, error) {
 	}
 	var leave []op.Op
 	for range 3 {
-		p, err := l.enter(prefix, record, leave...)
+		p, err := l.enter(ctx, prefix, record, leave...)
 		if err != nil {
 			return nil, err
 		}

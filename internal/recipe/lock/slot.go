@@ -19,7 +19,7 @@ import (
 
 // markerOf returns the path of a waiter's marker. It doesn't end in a number, so no client mistakes it for a
 // participant.
-func markerOf(path string) string { return path + ".waits" }
+func markerOf(path string) string { return path + locknode.MarkerSuffix }
 
 func (p *queuePosition) createMarker() *op.Create {
 	return &op.Create{Path: p.marker, Kind: op.Ephemeral, Replace: true}

@@ -73,9 +73,9 @@ func (l *waitQueue) do(o op.Op) (*op.Result, error) { return l.conn.Do(l.conn.Co
 // transaction. The operations of before leave an earlier position in the same transaction. If that position no longer
 // exists, the error is not_holder. A missing directory is created as a container, which is deleted when it is empty.
 // The same applies to the directory of the history.
-func (l *waitQueue) enter(prefix string, record []byte, before ...op.Op) (*queuePosition, error) {
+func (l *waitQueue) enter(ctx context.Context, prefix string, record []byte, before ...op.Op) (*queuePosition, error) {
 	o := l.enterTxn(prefix, record, before)
-	res, err := l.do(o)
+	res, err := l.conn.Do(recipe.WantedUntil(l.conn.Context(), ctx), o)
 	if errors.Is(err, &op.Error{Code: op.SequenceExhausted}) {
 		return l.recreate(prefix, record, before...)
 	}

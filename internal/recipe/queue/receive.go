@@ -154,7 +154,7 @@ func (r *receipt) run(ctx context.Context) (*Delivery, error) {
 		case giveUp:
 			return nil, ErrEmpty
 		case joinLine:
-			if r.place, err = waitqueue.Enter(r.conn, r.dir); err == nil {
+			if r.place, err = waitqueue.Enter(ctx, r.conn, r.dir); err == nil {
 				err = r.place.First(ctx)
 			}
 		case awaitItem:
