@@ -54,6 +54,7 @@
 //	queue        the index of available items
 //	reap         the deletion of containers and TTL nodes; calendar has their clock
 //	leftovers    what recipes leave behind; implicit has their directories, and surplus bounds their size
+//	crowded      which leftovers give way to a quota; leftoversearch finds them
 //	replaced     the old values, for the journal
 //	members      the members of the cluster, and the plan to change them
 //	zookeeper    where ZooKeeper's clients get other decisions

@@ -15,7 +15,7 @@ import (
 //
 //   - One that is still in use stays, and gets another week.
 //   - Any other can be reaped at once. So the leader can bound their size, although max-data isn't
-//     part of the state; see surplus.go.
+//     part of the state; see surplus.go, and crowded.go for quotas.
 
 // leftoverTTL is locknode.RecordTTL in milliseconds.
 const leftoverTTL = uint64(locknode.RecordTTL / time.Millisecond)

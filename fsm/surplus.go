@@ -58,7 +58,7 @@ func (s *state) surplus(maxData int64, limit int) (paths []string) {
 	excess := size - leftoverShare(maxData, s.Size()-size)/32*31
 
 	chosen := map[*node]bool{}
-	for _, c := range s.leastWorth(sample[:(len(sample)+1)/2]) {
+	for _, c := range s.leastWorth(sample[:(len(sample)+1)/2], s.hasHistory) {
 		if excess <= 0 || len(paths) >= limit {
 			break
 		}
@@ -69,7 +69,7 @@ func (s *state) surplus(maxData int64, limit int) (paths []string) {
 			if !chosen[n] {
 				chosen[n] = true
 				paths = append(paths, n.Key())
-				paths = append(paths, s.emptiedBy(n)...)
+				paths = append(paths, s.emptiedBy(n, s.hasHistory)...)
 				excess -= s.leftoverBytes(n)
 			}
 		}
@@ -79,17 +79,18 @@ func (s *state) surplus(maxData int64, limit int) (paths []string) {
 
 // emptiedBy returns the directories that only n keeps, from the bottom up. They go in the same
 // request, or a flood of deep paths would outrun the leader.
-func (s *state) emptiedBy(n *node) (paths []string) {
+func (s *state) emptiedBy(n *node, stays func(dir *node) bool) (paths []string) {
 	for {
 		dir, _ := s.nodes.Get(op.Parent(n.Key()))
 		ours := dir.extra().implicit || (n.isRecord() && dir.kind == op.Container)
-		if !ours || dir.children() > 1 || s.hasHistory(dir) {
+		if !ours || dir.children() > 1 || stays(dir) {
 			return paths
 		}
 		paths, n = append(paths, dir.Key()), dir
 	}
 }
 
+// hasHistory reports whether the locks below dir have a history. Under max-data, dir stays as long.
 func (s *state) hasHistory(dir *node) bool {
 	_, ok := s.nodes.Get(locknode.HistoryDir + dir.Key())
 	return ok
@@ -136,14 +137,14 @@ type rated struct {
 }
 
 // leastWorth returns the lower half of the leftovers, in the order in which they should go.
-func (s *state) leastWorth(leftovers []*node) (all []rated) {
+// Directories come first.
+func (s *state) leastWorth(leftovers []*node, stays func(dir *node) bool) (all []rated) {
 	for _, n := range leftovers {
 		if n.isRecord() {
 			all = append(all, rated{n, s.historyWorth(op.Parent(n.Key()))})
 			continue
 		}
-		// A directory stays as long as the history of the locks below it, and then goes first.
-		if !s.hasHistory(n) {
+		if !stays(n) {
 			all = append(all, rated{n, -1})
 		}
 	}

@@ -49,3 +49,23 @@ func TestReaperWithLittleRoom(t *testing.T) {
 		c.tick()
 	}
 }
+
+// TestBurstOfLocksPassesQuota: no tick comes between the locks.
+func TestBurstOfLocksPassesQuota(t *testing.T) {
+	c := newCluster(t, 1)
+	c.do(1, &op.Create{Path: "/shop"})
+	c.do(1, &op.SetQuota{Path: "/shop", Quota: op.Quota{HardCount: 40}})
+
+	for i := range 500 {
+		dir := fmt.Sprintf("/shop/%d/lock", i)
+		res := c.do(1, &op.Txn{Then: []op.Op{
+			&op.Create{Path: "/history" + dir, Kind: op.Container, Parents: true, Replace: true},
+			&op.Create{Path: dir, Kind: op.Container, Parents: true},
+			&op.Create{Path: dir + "/holder"},
+			&op.Delete{Path: dir + "/holder", If: op.Always},
+		}})
+		if res.Err != nil {
+			t.Fatalf("lock %d has failed: %v", i, res.Err)
+		}
+	}
+}
