@@ -68,7 +68,7 @@ func newBenchOf(g *command.Globals, name, short, example string, run benchRun) *
 	f.IntVar(&b.connections, "connections", 8, "number of connections, 1 to 10000")
 	f.IntVar(&b.inFlight, "in-flight", 16, "number of concurrent requests or watchers on each connection, 1 to 10000")
 	f.IntVar(&b.keys, "keys", 1000, "number of nodes")
-	f.IntVar(&b.size, "size", 100, "size of a value in bytes")
+	command.SizeVar(f, &b.size, "size", 100, "size of a value, in bytes or with a unit such as KiB")
 	f.DurationVar(&b.duration, "duration", 5*time.Second, "duration of the measurement")
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if err := b.Prepare(c); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/server/config"
 )
 
 func newLimits(g *command.Globals) *cobra.Command {
@@ -23,9 +24,10 @@ func newLimits(g *command.Globals) *cobra.Command {
 		Short: "Show or set the limits for requests, for all members",
 		Long: `Show the limits for requests: sizes, numbers, and the range of session timeouts. They are part of the
 replicated state. With arguments, set these limits and leave the others unchanged. That needs the permission
-to administer the root node. Sizes are in bytes: at a terminal, the command asks before it sets one below 1024.`,
+to administer the root node. A size is a number of bytes, or has a unit. At a terminal, the command asks before
+it sets one below 1KiB.`,
 		Example: `  coord limits
-  coord limits data_bytes=2097152 session_max=1h`,
+  coord limits data_bytes=2MiB session_max=1h`,
 		Args: cobra.ArbitraryArgs,
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 			a.Progress("waiting for the cluster")
@@ -78,7 +80,13 @@ func printLimits(ctx context.Context, a *command.Invocation, args []string, yes 
 			return nil, command.UsageError(a.Cmd, fmt.Errorf("%s is given twice", name))
 		}
 		named[name] = value
-		if n, err := strconv.ParseInt(value, 10, 64); err == nil {
+		n, err := strconv.ParseInt(value, 10, 64)
+		if err != nil && isSize(name) {
+			if n, err = config.ParseSize(value); err != nil {
+				return nil, command.UsageError(a.Cmd, fmt.Errorf("%s: %w", name, err))
+			}
+		}
+		if err == nil {
 			named[name] = n
 			if isSize(name) && n > 0 && n < leastSize {
 				tiny = append(tiny, arg)

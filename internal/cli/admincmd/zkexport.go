@@ -54,7 +54,7 @@ writes nothing without --force.`,
 	flags.BoolVar(&f.Replace, "replace", false, "rename ZooKeeper's version-2 directories if they aren't empty")
 	flags.BoolVar(&f.Fence, "fence", false, "keep ZooKeeper from starting until the file log.+NUMBER beside its logs is removed")
 	flags.BoolVar(&f.minority, "minority", false, minorityHelp)
-	flags.IntVar(&f.MaxBuffer, "jute-maxbuffer", 0, "ZooKeeper's jute.maxbuffer in bytes (default: 1048575)")
+	command.SizeVar(flags, &f.MaxBuffer, "jute-maxbuffer", 0, "ZooKeeper's jute.maxbuffer, in bytes or with a unit such as MiB (default: 1048575)")
 	flags.StringVar(&f.version, "zk-version", "", "ZooKeeper's release, such as 3.4 (default: 3.5 or later)")
 	return g.WithFlags(c)
 }

@@ -155,7 +155,7 @@ func queueLimits(g *command.Globals) *cobra.Command {
 	var items, bytes, attempts int64
 	var delay time.Duration
 	c := &cobra.Command{
-		Use:   "limits NAME [--attempts N] [--retry-delay 1s] [--items N] [--bytes N]",
+		Use:   "limits NAME [--attempts N] [--retry-delay 1s] [--items N] [--bytes SIZE]",
 		Short: "Show or set the limits of a queue",
 		Long: `Show the limits of a queue: the number and total size of its items, how often an item can be received
 before it becomes a failed item, and how long it waits after a failed attempt. With flags, set these limits. The queue is
@@ -197,7 +197,7 @@ created if it doesn't exist.`,
 		}),
 	}
 	c.Flags().Int64Var(&items, "items", 0, "maximum number of items (default: 10000)")
-	c.Flags().Int64Var(&bytes, "bytes", 0, "maximum total size of the items in bytes (default: 67108864)")
+	command.SizeVar(c.Flags(), &bytes, "bytes", 0, "maximum total size of the items, in bytes or with a unit (default: 64MiB)")
 	c.Flags().Int64Var(&attempts, "attempts", 0, "number of times that an item is received before it fails (default: 5)")
 	c.Flags().DurationVar(&delay, "retry-delay", 0, "delay after the first failed attempt, which then doubles up to 10m; 0s for none (default: 1s)")
 	return g.WithFlags(c)
