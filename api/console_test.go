@@ -280,6 +280,12 @@ func TestConsoleAttention(t *testing.T) {
 	c.has("eve", "attention", `"services":{"rows":[],`)
 	f.administer(&op.SetRule{Path: "/services/gone", ACL: only("eve")})
 	c.has("eve", "attention", `"name":"gone"`)
+
+	for _, path := range []string{"/queues/fine/items", "/queues/fine"} {
+		f.administer(&op.SetQuota{Path: path, Quota: op.Quota{HardBytes: 1}})
+		c.has("ops", "attention", `{"name":"fine","kind":"full"`)
+		f.administer(&op.SetQuota{Path: path})
+	}
 }
 
 // TestConsoleEventTimes: an event has a time also if its node is gone.

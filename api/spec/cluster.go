@@ -252,4 +252,5 @@ type QuotaUse struct {
 	Nodes    int64  `json:"nodes"`
 	Bytes    int64  `json:"bytes"`
 	Exceeded bool   `json:"exceeded" doc:"it is above a soft limit, which refuses nothing"`
+	State    string `json:"state,omitempty" doc:"for people: ok, above a soft limit, nearly full, full, or above a hard limit"`
 }

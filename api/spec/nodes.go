@@ -253,6 +253,7 @@ type Usage struct {
 	Quota Quota  `json:"quota"`
 	Nodes int64  `json:"nodes" doc:"number of nodes, including the top one"`
 	Bytes int64  `json:"bytes" doc:"size of their data"`
+	State string `json:"state,omitempty" doc:"for people: ok, above a soft limit, nearly full, full, or above a hard limit; missing without a quota"`
 }
 
 // Written is a node after a write.

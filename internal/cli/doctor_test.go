@@ -429,7 +429,7 @@ func TestConditions(t *testing.T) {
 			d.findsNothing()
 			d.fill(10)
 			time.Sleep(time.Minute)
-			d.finds(2, "warning [quota] n1, n2, n3: …quota_exceeded, in the whole tree\ncoord quotas ls\nproblems: 1")
+			d.finds(2, "warning [quota] n1, n2, n3: …is full…quota_exceeded, in the whole tree\ncoord quotas ls\nproblems: 1")
 			d.must("coord rm -R /junk -y")
 		}},
 		"two voters": {nil, func(d *drill) {

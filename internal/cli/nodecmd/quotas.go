@@ -12,7 +12,9 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/internal/server/config"
+	"github.com/coord-kv/coord/op"
 )
 
 func newQuotas(g *command.Globals) *cobra.Command {
@@ -20,7 +22,8 @@ func newQuotas(g *command.Globals) *cobra.Command {
 		Use:   "quotas",
 		Short: "Show and set the quotas of subtrees",
 		Long: `A quota limits the number of nodes in a subtree, and the size of their data. If a soft limit is exceeded, there is a
-warning in "coord quotas ls", in the log and in "coord status". Writes that would exceed a hard limit are refused.`,
+warning in "coord quotas ls", in the log and in "coord status". Writes that would exceed a hard limit are refused.
+A quota shows as "nearly full" from 90 % of a hard limit, and as "full" if it has no room for a node of the usual size.`,
 	})
 	c.AddCommand(setQuota(g), removeQuota(g))
 	return g.ListsAlone(c, &cobra.Command{
@@ -47,23 +50,13 @@ func showQuotas(a *command.Invocation, answer *coord.Answer, list ...spec.QuotaU
 	}
 	rows := [][]string{{"PATH", "NODES", "SOFT", "HARD", "BYTES", "SOFT", "HARD", "STATE"}}
 	for _, q := range list {
+		state := room.StateOf(op.Quota(q.Quota), q.Nodes, q.Bytes)
 		rows = append(rows, []string{
 			q.Path, fmt.Sprint(q.Nodes), command.LimitCell(q.Quota.SoftCount), command.LimitCell(q.Quota.HardCount),
-			fmt.Sprint(q.Bytes), command.LimitCell(q.Quota.SoftBytes), command.LimitCell(q.Quota.HardBytes), quotaState(&q),
+			fmt.Sprint(q.Bytes), command.LimitCell(q.Quota.SoftBytes), command.LimitCell(q.Quota.HardBytes), state.String(),
 		})
 	}
 	a.Out.Table(rows)
-}
-
-func quotaState(q *spec.QuotaUse) string {
-	above := func(nodes, bytes int64) bool { return (nodes > 0 && q.Nodes > nodes) || (bytes > 0 && q.Bytes > bytes) }
-	switch {
-	case above(q.Quota.HardCount, q.Quota.HardBytes):
-		return "above a hard limit"
-	case above(q.Quota.SoftCount, q.Quota.SoftBytes):
-		return "above a soft limit"
-	}
-	return "ok"
 }
 
 func setQuota(g *command.Globals) *cobra.Command {

@@ -3,11 +3,13 @@ package member
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -36,22 +38,38 @@ func (m *Member) watchQuotas(ctx context.Context) error {
 
 // checkQuotas counts the exceeded soft quotas, and updates the conditions of soft and hard ones.
 func (m *Member) checkQuotas(v *fsm.View) {
-	var soft, hard []string
+	var soft, near, full []string
 	for u := range v.Quotas() {
 		if u.OverSoft() {
 			soft = append(soft, u.Path)
 		}
-		if condition.NearQuota(u.Nodes, u.Quota.HardCount) || condition.NearQuota(u.Bytes, u.Quota.HardBytes) {
-			hard = append(hard, u.Path)
+		switch room.StateOf(u.Quota, u.Nodes, u.Bytes) {
+		case room.NearlyFull:
+			near = append(near, u.Path)
+		case room.Full, room.AboveHard:
+			full = append(full, u.Path)
 		}
 	}
+
 	m.overQuota.Store(int64(len(soft)))
 	m.reportQuotas("", soft, condition.SoftQuotaCause(len(soft)))
-	where := phrase.Plural(len(hard), "subtree")
-	if slices.Contains(hard, op.Root) {
-		where = "the whole tree, which also has the locks"
+
+	var causes []string
+	if len(full) > 0 {
+		causes = append(causes, "a hard quota is full, so writes that add data fail with quota_exceeded, in "+subtrees(full))
 	}
-	m.reportQuotas("hard", hard, "at least 90 % of a hard quota is used, and writes beyond it fail with quota_exceeded, in "+where)
+	if len(near) > 0 {
+		causes = append(causes, "at least 90 % of a hard quota is used in "+subtrees(near))
+	}
+	m.reportQuotas("hard", append(full, near...), strings.Join(causes, "; "))
+}
+
+// subtrees has no paths, because a caller who sees a condition may have no right to them.
+func subtrees(paths []string) string {
+	if slices.Contains(paths, op.Root) {
+		return "the whole tree, which also has the locks"
+	}
+	return phrase.Plural(len(paths), "subtree")
 }
 
 func (m *Member) reportQuotas(subject string, paths []string, cause string) {

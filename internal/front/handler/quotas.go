@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -15,7 +17,7 @@ func ListQuotas(ctx context.Context, x Request, _ *spec.None) (*spec.Quotas, err
 			continue
 		}
 		out.Quotas = append(out.Quotas, spec.QuotaUse{
-			Path: u.Path, Quota: spec.Quota(u.Quota), Nodes: u.Nodes, Bytes: u.Bytes, Exceeded: u.OverSoft(),
+			Path: u.Path, Quota: spec.Quota(u.Quota), Nodes: u.Nodes, Bytes: u.Bytes, Exceeded: u.OverSoft(), State: quotaState(u),
 		})
 	}
 	return out, nil
@@ -27,5 +29,12 @@ func ReadQuota(ctx context.Context, x Request, in *spec.NodePath) (*spec.Usage, 
 		return nil, err
 	}
 	u, _ := x.State().Usage(in.Path)
-	return &spec.Usage{Path: in.Path, Quota: spec.Quota(u.Quota), Nodes: u.Nodes, Bytes: u.Bytes}, nil
+	return &spec.Usage{Path: in.Path, Quota: spec.Quota(u.Quota), Nodes: u.Nodes, Bytes: u.Bytes, State: quotaState(u)}, nil
+}
+
+func quotaState(u fsm.Usage) string {
+	if u.Quota == (op.Quota{}) {
+		return ""
+	}
+	return room.StateOf(u.Quota, u.Nodes, u.Bytes).String()
 }

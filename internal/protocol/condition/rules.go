@@ -49,9 +49,6 @@ func ofCertificate(v Validity, now time.Time) *Kind {
 	return nil
 }
 
-// NearQuota reports whether 90 % of a hard quota is used. A larger write is refused before all of it is. A limit of 0 is none.
-func NearQuota(used, limit int64) bool { return limit > 0 && used >= limit-limit/10 }
-
 // SoftQuotaCause returns the cause of OverQuota for soft quotas.
 func SoftQuotaCause(subtrees int) string {
 	return "a soft quota is exceeded in " + phrase.Plural(subtrees, "subtree")

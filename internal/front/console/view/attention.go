@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
+	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/internal/recipe/queue"
@@ -99,7 +101,8 @@ func stuckQueues(ctx context.Context, x handler.Request) (all []concern) {
 	left := int64(maxChecked)
 	for _, name := range list {
 		q, err := queue.New(x, name)
-		cost := 1 + childCount(x, op.Join(queue.Dir, name))
+		dir := op.Join(queue.Dir, name)
+		cost := 1 + childCount(x, dir)
 		if err != nil || cost > left { // a ZooKeeper client's queue has its items there, and must not hide the next ones
 			continue
 		}
@@ -108,11 +111,16 @@ func stuckQueues(ctx context.Context, x handler.Request) (all []concern) {
 		case err != nil:
 		case n.Failed > 0:
 			all = append(all, concern{Name: name, Kind: "failed", Count: n.Failed})
-		case n.Len > 0 && n.Len >= n.Items-n.Items/5:
+		case n.Len > 0 && n.Len >= n.Items-n.Items/5, nearQuota(x, dir), nearQuota(x, dir+queuenode.Items):
 			all = append(all, concern{Name: name, Kind: "full", Count: n.Len})
 		}
 	}
 	return all
+}
+
+func nearQuota(x handler.Request, path string) bool {
+	u, _ := x.State().Usage(path)
+	return room.StateOf(u.Quota, u.Nodes, u.Bytes) >= room.NearlyFull
 }
 
 // stuckLocks looks for a deadlock and long waits among the five locks with the longest waits.

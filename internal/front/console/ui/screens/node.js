@@ -6,7 +6,7 @@ import { asHex, asJSON, asYAML, bytesOf, tokensOf } from '../data.js'
 import { ask, Head } from '../dialogs.js'
 import { count, date, plural, size } from '../format.js'
 import { eventual, nodeURL, useLive, view } from '../live.js'
-import { Action, Age, Choice, Facts, Missing, Section, SessionLink } from '../parts.js'
+import { Action, Age, Choice, Facts, Flag, Missing, Section, SessionLink } from '../parts.js'
 import { places, Places, waysFrom } from '../places.js'
 import { go, href } from '../route.js'
 import { send } from '../socket.js'
@@ -96,6 +96,23 @@ function Viewer({ node, app, onEdit }) {
     ${stat.data_length ? html`<${Code} label="Data" text=${text} />` : html`<p class="box empty dim">This node has no data.</p>`}`
 }
 
+function Quota({ path = '' }) {
+  /** @type {Live<{state?: string, nodes: number, bytes: number, quota: Record<string, number>}>} */
+  const { data } = useLive(eventual(nodeURL(path)) + '&quota')
+  if (!data?.state) return null
+
+  const { state, quota } = data
+  /** @type {(show: (n: number) => string, used: number, soft: number, hard: number) => string} */
+  const use = (show, used, soft, hard) => show(used) + (hard ? ` of ${show(hard)}` : '') + (soft ? ` (soft limit ${show(soft)})` : '')
+  const refuses = state === 'full' || state === 'above a hard limit'
+  const facts = {
+    State: html`<${Flag} kind=${refuses ? 'bad' : state !== 'ok' && 'warn'}>${state}<//>`,
+    Nodes: use(count, data.nodes, quota.soft_count, quota.hard_count),
+    Data: use(size, data.bytes, quota.soft_bytes, quota.hard_bytes),
+  }
+  return html`<${Section} title="Quota" /><${Facts} of=${facts} />`
+}
+
 /** @param {{node: TreeNode}} props */
 function About({ node: { path, stat } }) {
   const acl = useLive(eventual(nodeURL(path)) + '&acl').data?.acl
@@ -107,6 +124,7 @@ function About({ node: { path, stat } }) {
   }
   return html`<div>
     <${Section} title="Stat"><a href=${href('events', path)}>Watch events</a><//><${Facts} of=${facts} />
+    <${Quota} path=${path} />
     ${!stat.ephemeral_owner && html`<${Section} title="Subtree as a file" /><${Files} path=${path} />`}
     <${Section} title="ACL"><a href=${href('access', path)}>Check my rights</a><//>${acl && html`<${Grants} acl=${acl} />`}
   </div>`
