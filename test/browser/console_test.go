@@ -654,3 +654,15 @@ func checkGo(t *testing.T, snippets []string) {
 		}
 	}
 }
+
+func TestQuotaOfNode(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	m.set("/shop/a", strings.Repeat("x", 995))
+	m.do("PUT", "/nodes/shop?quota", `{"soft_count":150,"hard_count":200,"hard_bytes":1000}`)
+
+	p := m.open("tree//shop")
+	p.see(".facts", "full")
+	p.see(".facts", "2 of 200")
+	p.inspect("quota")
+}
