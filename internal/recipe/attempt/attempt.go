@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/waitqueue"
 	"github.com/coord-kv/coord/op"
@@ -25,6 +26,8 @@ const standstill = 10
 type Repeating interface {
 	// Repeating reports whether writes may be repetitions.
 	Repeating() bool
+	// StateVersion returns the version of the member's state.
+	StateVersion() uint32
 }
 
 // Refusal is returned by a plan if the current state doesn't allow the write.
@@ -73,7 +76,7 @@ func InTurn(ctx context.Context, c recipe.Conn, thing string, plan func() ([]op.
 		case refused && !Repeats(c):
 			return nil, no.Err
 		case refused:
-			ops = never
+			ops = never(c)
 		case planErr != nil:
 			return nil, planErr
 		}
@@ -122,7 +125,7 @@ func Once(ctx context.Context, c recipe.Conn, txn *op.Txn, refusal, earlier erro
 		if !Repeats(c) {
 			return nil, refusal
 		}
-		txn, earlier = &op.Txn{Then: never}, refusal
+		txn, earlier = &op.Txn{Then: never(c)}, refusal
 	}
 	res, err := c.Do(ctx, txn)
 	if isNever(err) {
@@ -141,7 +144,7 @@ func Excuse(ctx context.Context, c recipe.Conn, err error, code op.Code) error {
 		return err
 	}
 	for last := err; ; {
-		_, stored := c.Do(ctx, &op.Txn{Then: never})
+		_, stored := c.Do(ctx, &op.Txn{Then: never(c)})
 		e, _ := errors.AsType[*op.Error](stored)
 		switch {
 		case stored == nil:
@@ -162,12 +165,28 @@ func Repeats(c recipe.Conn) bool {
 	return ok && r.Repeating()
 }
 
-// never is a transaction that always fails. A Conn that stores earlier responses returns those instead.
-var never = []op.Op{&op.Check{Path: op.Root, If: op.Cond{Absent: true}}}
+// nowhere is an invalid path, so a check of it fails alike whatever rights the caller has.
+const nowhere = "/.."
 
+// never returns a transaction that always fails. A Conn that stores earlier responses returns those
+// instead.
+func never(c recipe.Conn) []op.Op {
+	if r, ok := c.(Repeating); ok && r.StateVersion() >= stateversion.RefusalsNeedNoRight {
+		return []op.Op{&op.Check{Path: nowhere, If: op.Always}}
+	}
+
+	// Members of release 0.8 may get the retry, and recognise only this failure.
+	return []op.Op{&op.Check{Path: op.Root, If: op.Cond{Absent: true}}}
+}
+
+// isNever reports whether err is the failure of never, at any state version. It can't accept denied
+// for the root, because the root's ACL refuses a recipe's first write with the same error.
 func isNever(err error) bool {
 	e, ok := errors.AsType[*op.Error](err)
-	return ok && e.Code == op.NodeExists && e.Outcome == op.Decided && e.Path == op.Root
+	if !ok || e.Outcome != op.Decided {
+		return false
+	}
+	return (e.Code == op.BadPath && e.Path == nowhere) || (e.Code == op.NodeExists && e.Path == op.Root)
 }
 
 // moved reports whether a transaction failed because of a concurrent write.

@@ -1,0 +1,212 @@
+package api
+
+import (
+	"cmp"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/datadriven"
+	"github.com/gorilla/websocket"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
+)
+
+// teamSetup is a way to admit a team, and to send its requests.
+type teamSetup struct {
+	paths  bool // locks and elections are below /shop, which has the rule and a quota
+	quotas bool // a recipe's node gets a quota as soon as it exists
+	keys   bool // each write that takes an idempotency key has one, and is sent twice
+}
+
+// TestScenariosAsTeam runs the scenarios of the recipes in two clusters. The account shop writes,
+// and eve reads. In one cluster they are administrators. In the other they have rules only on the
+// recipes' own nodes, and no directory exists at first. All responses must be the same.
+func TestScenariosAsTeam(t *testing.T) {
+	setups := map[string]teamSetup{"keys": {keys: true}}
+	if !testenv.Sample() {
+		setups["quotas"] = teamSetup{quotas: true}
+		setups["paths"] = teamSetup{paths: true, keys: true}
+	}
+
+	for name, setup := range setups {
+		files := "scenarios/delay scenarios/elections scenarios/locks ws/delay ws/locks"
+		if !setup.paths {
+			files += ` scenarios/barriers scenarios/config scenarios/counters scenarios/fencing
+				scenarios/fencing-keys scenarios/groups scenarios/latches scenarios/leases scenarios/once
+				scenarios/queue-delays scenarios/queue-failed scenarios/queues scenarios/services`
+		}
+		for file := range strings.FieldsSeq(files) {
+			t.Run(name+"/"+file, func(t *testing.T) { setup.compare(t, "testdata/"+file+".txt") })
+		}
+	}
+}
+
+func (s teamSetup) compare(t *testing.T, file string) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, nodes := s.place(string(text))
+	admin, team := s.start(t, file, nodes, true), s.start(t, file, nodes, false)
+
+	datadriven.RunTest(t, file, func(t *testing.T, d *datadriven.TestData) string {
+		want, got := admin.step(t, *d), team.step(t, *d)
+		if got != want {
+			t.Errorf("%s: the team got\n%s\nand the administrator\n%s", d.Pos, got, want)
+		}
+
+		// Otherwise both could fail alike, and the comparison would show nothing.
+		if strings.HasPrefix(d.Expected, "20") && !strings.HasPrefix(want, "20") {
+			t.Errorf("%s: the administrator got\n%s\nwant\n%s", d.Pos, want, d.Expected)
+		}
+		return d.Expected
+	})
+}
+
+// recipeNames finds names in requests. A match has the text before the name, and the name.
+var recipeNames = map[string]*regexp.Regexp{
+	"locks":     namesAfter(`/locks/|lock","name":"|Fencing-Token: `),
+	"elections": namesAfter(`/elections/|(?:campaign|resign)","name":"|term:|"dir":"`),
+	"services":  namesAfter(`/services/|service=|"service":"`),
+	"barriers":  namesAfter(`/barriers/`),
+	"config":    namesAfter(`/config/`),
+	"counters":  namesAfter(`/counters/`),
+	"fences":    namesAfter(`/fence/`),
+	"groups":    namesAfter(`/groups/`),
+	"latches":   namesAfter(`/latches/`),
+	"once":      namesAfter(`/once/`),
+	"queues":    namesAfter(`/queues/`),
+}
+
+func namesAfter(before string) *regexp.Regexp {
+	return regexp.MustCompile(`(` + before + `)([a-zA-Z]\w*)`)
+}
+
+// place gives the recipes in text the team's names, and returns the nodes that need a rule.
+func (s teamSetup) place(text string) (placed string, nodes map[string]bool) {
+	if s.paths {
+		text = strings.NewReplacer(
+			"/v1/locks/", "/v1/locks/%2Fshop%2F", "/v1/elections/", "/v1/elections/%2Fshop%2F",
+			`"name":"/locks/`, `"name":"/shop/`,
+		).Replace(text)
+		text = regexp.MustCompile(`((?:lock|campaign|resign)","name":"|Token: (?:term:)?)(\w+["=])`).ReplaceAllString(text, "$1/shop/$2")
+	}
+
+	nodes = map[string]bool{"/shop": true, "/report": true, "/licence": true, "/note": true, "/nope": true}
+	for dir, names := range recipeNames {
+		for _, m := range names.FindAllStringSubmatch(text, -1) {
+			if strings.Contains(text, m[0]+"/enter") {
+				nodes["/double-barriers/"+m[2]] = true
+			} else {
+				nodes["/"+dir+"/"+m[2]] = true
+			}
+		}
+	}
+	return text, nodes
+}
+
+// teamRun is one of the two runs of a scenario.
+type teamRun struct {
+	teamSetup
+	*wsScenario
+	nodes   map[string]bool   // with a rule
+	renamed map[string]string // what the scenario's zxids, sessions and ETags are in this run
+}
+
+var (
+	teamRights = []op.ACL{{Perms: op.AllPerm &^ op.Admin, Scheme: "user", ID: "shop"}, {Perms: op.Read, Scheme: "user", ID: "eve"}}
+	teamQuota  = op.Quota{HardCount: 100, HardBytes: 1 << 20}
+)
+
+func (s teamSetup) start(t *testing.T, file string, nodes map[string]bool, administers bool) *teamRun {
+	f := newClosed(t, func(c *Config) { c.Limits.Bookmark = time.Hour })
+	f.m.tell(func() { f.m.hurried = !strings.Contains(file, "/ws/") })
+
+	root := only("ops")
+	if administers {
+		root = append(root, only("shop")[0], only("eve")[0])
+	}
+	f.administer(&op.SetLevel{Level: fsm.MaxLevel}, &op.SetRule{Path: "/", ACL: root})
+	f.administer(&op.Create{Path: "/shop"}, &op.SetQuota{Path: "/shop", Quota: teamQuota})
+	for node := range nodes {
+		f.administer(&op.SetRule{Path: node, ACL: teamRights})
+	}
+	return &teamRun{s, &wsScenario{fixture: f, conns: map[string]*websocket.Conn{}}, nodes, map[string]string{}}
+}
+
+var (
+	sentIDs  = regexp.MustCompile(`(token=|since=|"token":"|Token: \S+=|ightly=)(\d+)|()(\bs-[0-9a-f]+\b|"\d+\.\d+")`)
+	shownIDs = []*regexp.Regexp{
+		regexp.MustCompile(`"(?:token|term)":"(\d+)"`), regexp.MustCompile(`Coord-Zxid: (\d+)`),
+		regexp.MustCompile(`"(s-[0-9a-f]+)"`), regexp.MustCompile(`Etag: (".*")`),
+	}
+	credentials = regexp.MustCompile(`\nAuthorization: .*`)
+)
+
+// step executes a command of the scenario, and returns what it shows.
+func (r *teamRun) step(t *testing.T, d datadriven.TestData) string {
+	d.Input, _ = r.place(credentials.ReplaceAllString(d.Input, ""))
+	d.Input = sentIDs.ReplaceAllStringFunc(d.Input, func(s string) string {
+		m := sentIDs.FindStringSubmatch(s)
+		return m[1] + cmp.Or(r.renamed[m[2]+m[4]], m[2]+m[4])
+	})
+
+	var out string
+	switch d.Cmd {
+	case "connect":
+		r.conns[d.CmdArgs[0].Key] = r.dial(wsJSON, "Authorization", "Bearer "+tokenOf("shop"))
+	case "http":
+		out = r.request(d.Input, d.Pos)
+	default:
+		out = r.command(t, &d)
+	}
+
+	for _, ids := range shownIDs {
+		recorded, shown := ids.FindAllStringSubmatch(d.Expected, -1), ids.FindAllStringSubmatch(out, -1)
+		for i := range min(len(recorded), len(shown)) {
+			id := recorded[i][1]
+			r.renamed[id] = cmp.Or(r.renamed[id], shown[i][1])
+		}
+	}
+	return shownSecret.ReplaceAllString(out, "")
+}
+
+var removesNode = regexp.MustCompile(`^DELETE /v1/(nodes/|(barriers|counters|latches|queues)/[^/]+$)`)
+
+func (r *teamRun) request(text, key string) string {
+	first, rest, _ := strings.Cut(text, "\n")
+
+	// TestWhereTeamDiffers has the exceptions for sessions and quotas.
+	ofSession := strings.Contains(first, "/v1/sessions") || strings.Contains(first, "/v1/leases")
+	switch {
+	case strings.Contains(rest, "Coord-Session"):
+	case strings.HasPrefix(first, "DELETE") && ofSession:
+		return r.exchange(first + "\n" + as("ops") + "\n" + rest).show(false)
+	case strings.HasPrefix(first, "GET") && !ofSession:
+		return r.exchange(first + "\n" + as("eve") + "\n" + rest).show(false)
+	}
+
+	if r.quotas {
+		quota := teamQuota
+		if removesNode.MatchString(first) {
+			quota = op.Quota{}
+		}
+		for node := range r.nodes {
+			r.m.try(&op.SetQuota{Path: node, Quota: quota}) // fails while there is no node
+		}
+	}
+
+	head := first + "\n" + as("shop") + "\n"
+	if r.keys && !strings.Contains(rest, "Idempotency-Key") {
+		keyed := head + "Idempotency-Key: " + key + "\n" + rest
+		if got := r.exchange(keyed); got.code() != "bad_request" {
+			return got.show(false) + r.exchange(keyed).show(false)
+		}
+	}
+	return r.exchange(head + rest).show(false)
+}
