@@ -35,9 +35,19 @@ type fixture struct {
 	stop    context.CancelFunc
 	served  chan error
 	connect func() (net.Conn, error) // for exchange
+	hasty   bool                     // exchange skips the validation, which takes most of its time
 }
 
 func newFixture(t testing.TB, edit ...func(*Config)) *fixture {
+	t.Helper()
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return newFixtureOn(t, ln, edit...)
+}
+
+func newFixtureOn(t testing.TB, ln net.Listener, edit ...func(*Config)) *fixture {
 	t.Helper()
 	m := newMember()
 	c := Config{Backend: m, Name: "n1", Version: "v0-test", Logger: slog.New(slog.NewTextHandler(t.Output(), nil))}
@@ -50,10 +60,6 @@ func newFixture(t testing.TB, edit ...func(*Config)) *fixture {
 		t.Fatal(err)
 	}
 	f := &fixture{t: t, m: m, s: s}
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
 	f.serve(ln)
 	return f
 }
@@ -113,7 +119,9 @@ func (f *fixture) exchange(text string) *response {
 		f.t.Fatalf("broken answer to %s: %v", firstLine(text), err)
 	}
 	reqBody, _ := io.ReadAll(req.Body)
-	conform(f.t, f.s, req, reqBody, resp, body)
+	if !f.hasty {
+		conform(f.t, f.s, req, reqBody, resp, body)
+	}
 	return &response{resp, body}
 }
 

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/datadriven"
@@ -41,7 +42,10 @@ func TestScenariosAsTeam(t *testing.T) {
 				scenarios/queue-delays scenarios/queue-failed scenarios/queues scenarios/services`
 		}
 		for file := range strings.FieldsSeq(files) {
-			t.Run(name+"/"+file, func(t *testing.T) { setup.compare(t, "testdata/"+file+".txt") })
+			t.Run(name+"/"+file, func(t *testing.T) {
+				// On real time, a short wait may end before or after a write, which shifts all zxids.
+				synctest.Test(t, func(t *testing.T) { setup.compare(t, "testdata/"+file+".txt") })
+			})
 		}
 	}
 }
@@ -124,14 +128,21 @@ var (
 )
 
 func (s teamSetup) start(t *testing.T, file string, nodes map[string]bool, administers bool) *teamRun {
-	f := newClosed(t, func(c *Config) { c.Limits.Bookmark = time.Hour })
+	ln := newPipes()
+	f := newFixtureOn(t, ln, func(c *Config) { c.Limits.Bookmark = time.Hour })
+	f.connect, f.hasty = ln.dial, true
 	f.m.tell(func() { f.m.hurried = !strings.Contains(file, "/ws/") })
+
+	f.administer(&op.SetLevel{Level: fsm.MaxLevel})
+	for _, account := range []string{"ops", "shop", "eve"} {
+		f.administer(&op.SetAccount{Name: account}, addToken(account, 0))
+	}
 
 	root := only("ops")
 	if administers {
 		root = append(root, only("shop")[0], only("eve")[0])
 	}
-	f.administer(&op.SetLevel{Level: fsm.MaxLevel}, &op.SetRule{Path: "/", ACL: root})
+	f.administer(&op.SetRule{Path: "/", ACL: root})
 	f.administer(&op.Create{Path: "/shop"}, &op.SetQuota{Path: "/shop", Quota: teamQuota})
 	for node := range nodes {
 		f.administer(&op.SetRule{Path: node, ACL: teamRights})
@@ -165,6 +176,7 @@ func (r *teamRun) step(t *testing.T, d datadriven.TestData) string {
 	default:
 		out = r.command(t, &d)
 	}
+	synctest.Wait()
 
 	for _, ids := range shownIDs {
 		recorded, shown := ids.FindAllStringSubmatch(d.Expected, -1), ids.FindAllStringSubmatch(out, -1)

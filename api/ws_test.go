@@ -156,6 +156,7 @@ func (f *fixture) dial(subprotocol string, headers ...string) *websocket.Conn {
 		h.Set(headers[i], headers[i+1])
 	}
 	d := websocket.Dialer{Subprotocols: []string{subprotocol}, HandshakeTimeout: wsPatience}
+	d.NetDial = func(string, string) (net.Conn, error) { return f.connect() }
 	conn, _, err := d.Dial("ws://"+f.addr+"/v1/ws", h)
 	if err != nil {
 		f.t.Fatal(err)

@@ -1,0 +1,66 @@
+package api
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/op"
+)
+
+// TestWhereTeamDiffers has the rows of "Where a team differs from an administrator" in
+// docs/access-rules.md.
+func TestWhereTeamDiffers(t *testing.T) {
+	f := newClosed(t)
+	f.administer(&op.SetLevel{Level: fsm.MaxLevel})
+	for _, node := range []string{"/queues/jobs", "/barriers/gate"} {
+		f.administer(&op.SetRule{Path: node, ACL: teamRights})
+		f.must("PUT", "/v1"+node, "", as("shop"))
+		f.administer(&op.SetQuota{Path: node, Quota: teamQuota})
+	}
+	f.must("PUT", "/v1/queues/other", "", as("ops"))
+	f.must("POST", "/v1/leases", `{"ttl":"1m"}`, as("eve"))
+	session := f.must("POST", "/v1/sessions", "{}", as("shop")).Header.Get("Location")
+
+	for _, row := range []struct{ method, target, body, want string }{
+		{"GET", "/v1/queues", "", `["jobs"],"hidden":1`},
+		{"GET", "/v1/leases", "", `[],"hidden":1`},
+		{"DELETE", session, "", "denied"},
+		{"PUT", "/v1/nodes/queues/jobs?acl", `{"acl":[{"scheme":"world","id":"anyone","perms":"cdrwa"}]}`, "denied"},
+		{"PUT", "/v1/nodes/queues/jobs?quota", `{"hard_count":1000}`, "denied"},
+		{"DELETE", "/v1/queues/jobs", "", "denied"},
+		{"DELETE", "/v1/barriers/gate", "", "denied"},
+	} {
+		team := string(f.send(row.method, row.target, row.body, as("shop")).body)
+		admin := string(f.must(row.method, row.target, row.body, as("ops")).body)
+		if !strings.Contains(team, row.want) || strings.Contains(admin, row.want) {
+			t.Errorf("%s %s: only the team should get %s; it got %s, and the administrator %s", row.method, row.target, row.want, team, admin)
+		}
+	}
+}
+
+// TestRefusalOutlastsUpgrade: a refusal is stored as members of release 0.8 expect it while they may
+// run, and its retry doesn't act on a later state at any version.
+func TestRefusalOutlastsUpgrade(t *testing.T) {
+	f := newClosed(t)
+	f.administer(&op.SetLevel{Level: stateversion.RefusalsNeedNoRight - 1}, &op.SetRule{Path: "/counters/n", ACL: teamRights})
+	refused := func(account string) {
+		t.Helper()
+		r := f.send("POST", "/v1/counters/n?add=2&max=1", "", as(account), "Idempotency-Key: k")
+		if r.code() != "precondition_failed" {
+			t.Errorf("%s got %s, want precondition_failed", account, r.body)
+		}
+	}
+
+	refused("ops")
+	if stored := f.m.Do(t.Context(), f.m.lastRequest()).Err; stored.Code != op.NodeExists || stored.Path != op.Root {
+		t.Errorf("the stored refusal is %v, want node_exists for /", stored)
+	}
+
+	f.administer(&op.SetLevel{Level: stateversion.RefusalsNeedNoRight})
+	refused("shop")
+	f.must("PUT", "/v1/counters/n?value=-5", "", as("shop"))
+	refused("ops")
+	refused("shop")
+}
