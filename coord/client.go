@@ -34,7 +34,8 @@ func New(opts ...Option) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{tree: tree{newEngine(context.Background(), cfg, nil)}, cfg: cfg}, nil
+	cfg.client = &Client{tree: tree{newEngine(context.Background(), cfg, nil)}, cfg: cfg}
+	return cfg.client, nil
 }
 
 // Dial is like New, but waits until it has connected to a member. It tries the endpoints until ctx ends, or for 10 s if

@@ -27,6 +27,8 @@ const EnvEndpoints = "COORD_ENDPOINTS"
 
 // config has the settings of a Client and what its connections share.
 type config struct {
+	client *Client // that has this configuration
+
 	endpoints   []string
 	tls         *tls.Config
 	credentials string       // "user:password"

@@ -72,7 +72,8 @@ func At(ctx context.Context, c Source, app string, number int64) (Config, error)
 	return configuration(app, all), err
 }
 
-// Apps returns the names of the applications that have a configuration, sorted.
+// Apps returns the names of the applications that have a configuration, sorted. If the rules don't
+// let the caller read /config, it returns those that the caller may read.
 func Apps(ctx context.Context, c Source) ([]string, error) {
 	return appconfig.New(c.Conn()).Apps(ctx, op.ReadOptions{Level: op.Linearizable})
 }

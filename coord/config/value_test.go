@@ -22,7 +22,7 @@ import (
 
 // inBubble runs a test on virtual time. All goroutines must have ended at its end.
 func inBubble(t *testing.T, members int, f func(*testing.T, *coordtest.Cluster)) {
-	synctest.Test(t, func(t *testing.T) { f(t, coordtest.Start(t, members, coordtest.InMemory())) })
+	synctest.Test(t, func(t *testing.T) { f(t, clustertest.Start(t, members)) })
 }
 
 type shop struct {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -25,7 +26,8 @@ type Cluster struct {
 	cfg     config
 	net     *network
 	members []*node
-	voters  int // the first members; the others are observers
+	login   []coord.Option // for all clients
+	voters  int            // the first members; the others are observers
 }
 
 type config struct {
@@ -81,6 +83,13 @@ func Start(t testing.TB, members int, opts ...Option) *Cluster {
 	for _, n := range c.members[members:] {
 		c.addObserver(n)
 	}
+
+	// Only internal/clustertest has this method. An Option would be part of the public API.
+	if t, ok := t.(interface {
+		Administer(*member.Member) coord.Option
+	}); ok {
+		c.login = append(c.login, t.Administer(c.anyRunning()))
+	}
 	return c
 }
 
@@ -121,7 +130,7 @@ func (c *Cluster) Client(t testing.TB, opts ...coord.Option) *coord.Client {
 	ctx, cancel := context.WithTimeout(context.Background(), readyLimit)
 	defer cancel()
 	all := []coord.Option{coord.WithEndpoints(c.Endpoints()...), coord.WithDialer(c.Dialer()), coord.WithLogger(c.cfg.log)}
-	client, err := coord.Dial(ctx, append(all, opts...)...)
+	client, err := coord.Dial(ctx, slices.Concat(all, c.login, opts)...)
 	if err != nil {
 		t.Fatalf("coordtest: %v", err)
 	}

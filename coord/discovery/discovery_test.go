@@ -20,11 +20,12 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/coordtest"
 	"github.com/coord-kv/coord/coord/discovery"
+	"github.com/coord-kv/coord/coord/internal/clustertest"
 )
 
 // inBubble runs a test on virtual time. All goroutines must have ended at its end.
 func inBubble(t *testing.T, members int, f func(*testing.T, *coordtest.Cluster)) {
-	synctest.Test(t, func(t *testing.T) { f(t, coordtest.Start(t, members, coordtest.InMemory())) })
+	synctest.Test(t, func(t *testing.T) { f(t, clustertest.Start(t, members)) })
 }
 
 func session(t *testing.T, c *coord.Client) *coord.Session {

@@ -363,7 +363,8 @@ func Inspect(ctx context.Context, via Via, name string) (*Info, error) {
 }
 
 // Names yields the names of the elections below /elections that have candidates, or had some a moment ago, in byte
-// order. If it yields an error, that is the last element.
+// order. If it yields an error, that is the last element. If the rules don't let the caller read
+// /elections, it yields those that the caller may read.
 func Names(ctx context.Context, via Via) iter.Seq2[string, error] {
 	return recipe.Names(ctx, via.Conn(), recipe.ElectionsDir)
 }

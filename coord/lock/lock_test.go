@@ -240,7 +240,7 @@ func TestReadersAndSlots(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {
 		s := w.Session()
 		write := func(h *lock.Held) error {
-			_, err := w.Client.Create(w.Context(), "/w-", nil, coord.Sequence(), coord.Fenced(h.Token()))
+			_, err := w.Client.Create(w.Context(), "/writes/w-", nil, coord.Sequence(), coord.Parents(), coord.Fenced(h.Token()))
 			return err
 		}
 		rw := lock.NewRW(s, "rw", lock.AtLeast(time.Second))

@@ -46,13 +46,47 @@ func Pages(ctx context.Context, r Reader, o *op.Children) iter.Seq2[op.Node, err
 // They have participants, or had some a moment ago.
 func Names(ctx context.Context, r Reader, base string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
+		last := ""
 		for n, err := range Pages(ctx, r, &op.Children{Path: base}) {
+			if l, ok := r.(Lister); ok && errors.Is(err, &op.Error{Code: op.Denied}) {
+				yieldReadable(ctx, l, base, last, yield)
+				return
+			}
 			if errors.Is(err, &op.Error{Code: op.NoNode}) {
 				return
 			}
-			if !yield(op.Base(n.Path), err) || err != nil {
+
+			last = op.Base(n.Path)
+			if !yield(last, err) || err != nil {
 				return
 			}
 		}
+	}
+}
+
+// Lister is a Conn that can list locks, elections or configurations for a caller that may read some
+// of them, but not their directory.
+type Lister interface {
+	// ReadableNames returns a page of the names in dir. next is empty on the last page.
+	ReadableNames(ctx context.Context, dir, after string) (names []string, next string, err error)
+}
+
+func yieldReadable(ctx context.Context, l Lister, dir, after string, yield func(string, error) bool) {
+	for {
+		names, next, err := l.ReadableNames(ctx, dir, after)
+		if err != nil {
+			yield("", err)
+			return
+		}
+
+		for _, name := range names {
+			if !yield(name, nil) {
+				return
+			}
+		}
+		if next == "" {
+			return
+		}
+		after = next
 	}
 }

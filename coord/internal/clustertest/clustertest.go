@@ -25,7 +25,7 @@ type World struct {
 func Run(t *testing.T, members int, test func(w *World)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		c := coordtest.Start(t, members, coordtest.InMemory())
+		c := Start(t, members)
 		test(&World{t, c, c.Client(t)})
 	})
 }

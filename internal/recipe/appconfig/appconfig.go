@@ -220,6 +220,10 @@ func (s *Settings) Apps(ctx context.Context, o op.ReadOptions) ([]string, error)
 	all := []string{}
 	for after := ""; ; {
 		res, err := s.conn.Read(ctx, &op.Children{Path: Dir, After: after}, o)
+		if l, ok := s.conn.(recipe.Lister); ok && errors.Is(err, &op.Error{Code: op.Denied}) {
+			all, _, err = l.ReadableNames(ctx, Dir, "") // configurations have one page
+			return all, err
+		}
 		if errors.Is(err, &op.Error{Code: op.NoNode}) {
 			return all, nil
 		}
