@@ -430,10 +430,11 @@ func (w *WrapFlags) RunProgram(ctx context.Context, a *Invocation, s *coord.Sess
 		}
 	}
 	late = max(late, w.guard(s, t.Ctx, p, reserve))
+	trouble := s.State().Err
 	r := p.Wait()
 	switch r.Reason {
 	case child.ErrTimeOver:
-		r.Reason = outOfTouch(late)
+		r.Reason = outOfTouch(late, trouble)
 	case errDrained: // nothing is lost, so the exit code counts
 		r.Reason = nil
 	}
@@ -472,8 +473,12 @@ func awaitConfirmation(ctx context.Context, s *coord.Session) {
 }
 
 // outOfTouch returns the reason for stopping a program whose session couldn't be confirmed in time. late is how long
-// this process was suspended.
-func outOfTouch(late time.Duration) error {
+// this process was suspended, and trouble is the error of the session's state.
+func outOfTouch(late time.Duration, trouble error) error {
+	// An expired session has the refusal only in its text.
+	if trouble != nil && strings.Contains(trouble.Error(), op.Unauthenticated.String()) {
+		return fmt.Errorf("the members have refused the token for so long that somebody else may get it soon (%s)", Reason(trouble))
+	}
 	if late > time.Second {
 		return errors.New("this command stood still, or the machine slept, for so long that somebody else may have it by now")
 	}

@@ -21,10 +21,13 @@ import (
 
 // TestOutOfTouch: a command that was paused doesn't report a failure of the service.
 func TestOutOfTouch(t *testing.T) {
-	if got := outOfTouch(-5 * time.Second).Error(); !regexp.MustCompile(`service could not be reached.* soon$`).MatchString(got) {
+	if got := outOfTouch(-5*time.Second, nil).Error(); !regexp.MustCompile(`service could not be reached.* soon$`).MatchString(got) {
 		t.Errorf("in time: %s", got)
 	}
-	if got := outOfTouch(time.Minute).Error(); !regexp.MustCompile(`stood still.* by now$`).MatchString(got) {
+	if got := outOfTouch(0, coord.ErrUnauthenticated).Error(); !strings.Contains(got, "refused the token") {
+		t.Errorf("after a refused token, the reason is %q", got)
+	}
+	if got := outOfTouch(time.Minute, nil).Error(); !regexp.MustCompile(`stood still.* by now$`).MatchString(got) {
 		t.Errorf("too late: %s", got)
 	}
 }
