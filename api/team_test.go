@@ -13,6 +13,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 )
@@ -20,6 +21,7 @@ import (
 // teamSetup is a way to admit a team, and to send its requests.
 type teamSetup struct {
 	paths  bool // locks and elections are below /shop, which has the rule and a quota
+	prefix bool // all names begin with shop-, and the rules are those of this prefix
 	quotas bool // a recipe's node gets a quota as soon as it exists
 	keys   bool // each write that takes an idempotency key has one, and is sent twice
 }
@@ -30,7 +32,7 @@ type teamSetup struct {
 func TestScenariosAsTeam(t *testing.T) {
 	setups := map[string]teamSetup{"keys": {keys: true}}
 	if !testenv.Sample() {
-		setups["quotas"] = teamSetup{quotas: true}
+		setups["prefix"] = teamSetup{prefix: true, quotas: true}
 		setups["paths"] = teamSetup{paths: true, keys: true}
 	}
 
@@ -88,7 +90,7 @@ var recipeNames = map[string]*regexp.Regexp{
 }
 
 func namesAfter(before string) *regexp.Regexp {
-	return regexp.MustCompile(`(` + before + `)([a-zA-Z]\w*)`)
+	return regexp.MustCompile(`(` + before + `)([a-zA-Z][\w-]*)`)
 }
 
 // place gives the recipes in text the team's names, and returns the nodes that need a rule.
@@ -99,6 +101,13 @@ func (s teamSetup) place(text string) (placed string, nodes map[string]bool) {
 			`"name":"/locks/`, `"name":"/shop/`,
 		).Replace(text)
 		text = regexp.MustCompile(`((?:lock|campaign|resign)","name":"|Token: (?:term:)?)(\w+["=])`).ReplaceAllString(text, "$1/shop/$2")
+	}
+
+	if s.prefix {
+		for _, names := range recipeNames {
+			text = names.ReplaceAllString(text, "${1}shop-$2")
+		}
+		text = strings.NewReplacer("shop-term:", "term:", "%6eightly", "shop-%6eightly").Replace(text)
 	}
 
 	nodes = map[string]bool{"/shop": true, "/report": true, "/licence": true, "/note": true, "/nope": true}
@@ -145,6 +154,9 @@ func (s teamSetup) start(t *testing.T, file string, nodes map[string]bool, admin
 	f.administer(&op.SetRule{Path: "/", ACL: root})
 	f.administer(&op.Create{Path: "/shop"}, &op.SetQuota{Path: "/shop", Quota: teamQuota})
 	for node := range nodes {
+		if dir, _, ok := strings.Cut(node, "/shop-"); ok {
+			node = rulekey.OfPrefix(dir + "/shop-")
+		}
 		f.administer(&op.SetRule{Path: node, ACL: teamRights})
 	}
 	return &teamRun{s, &wsScenario{fixture: f, conns: map[string]*websocket.Conn{}}, nodes, map[string]string{}}
