@@ -21,6 +21,9 @@ func (c *call) newProblem(err error) *spec.Problem {
 		h.HeldFor, h.ExpiresIn = handler.Since(c.s.now(), h.Since), c.timeLeft(c.r.Context(), h.Session)
 	}
 	e := problem.Of(err)
+	if told := c.s.guard.Explain(&c.who, e.What); told != e.What {
+		p.Detail = told.Detail
+	}
 	if e.What.Code == op.NodeExists && len(c.r.Header["If-None-Match"]) > 0 {
 		p.Status = http.StatusPreconditionFailed // RFC 9110, 13.1.2
 	}

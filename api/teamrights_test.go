@@ -64,3 +64,31 @@ func TestRefusalOutlastsUpgrade(t *testing.T) {
 	refused("ops")
 	refused("shop")
 }
+
+// TestDeniedNamesAccountAndRecipe: over HTTP and WebSocket, denied says which rule is missing.
+func TestDeniedNamesAccountAndRecipe(t *testing.T) {
+	f := newClosed(t)
+	f.administer(&op.SetLevel{Level: fsm.MaxLevel}, &op.SetRule{Path: "/queues/jobs", ACL: teamRights})
+	f.administer(&op.SetRule{Path: "/queues/jobs/secret", ACL: only("ops")}, &op.SetRule{Path: "/app", ACL: teamRights})
+	conn := f.dial(wsJSON, "Authorization", "Bearer "+tokenOf("eve"))
+	f.converse(conn, `{"id":1,"op":"hello","session":{}}`)
+
+	for request, want := range map[string]string{
+		"POST /v1/locks/a":                               "eve read or write on /locks/a;",
+		"POST /v1/locks/%2Fapp%2Fa":                      "eve read on /app/a,",
+		"POST /v1/queues/jobs/items":                     "eve read on /queues/jobs, but not write",
+		"GET /v1/nodes/queues/jobs/secret":               "secret: not permitted",
+		`{"id":2,"op":"lock","name":"a"}`:                "eve read or write on /locks/a;",
+		`{"id":3,"op":"get","path":"/waiting/queues/a"}`: "eve read or write on /queues/a;",
+	} {
+		var got string
+		if method, target, ok := strings.Cut(request, " "); ok {
+			got = string(f.send(method, target, "", as("eve")).body)
+		} else {
+			got = f.converse(conn, request)
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %q", request, got, want)
+		}
+	}
+}

@@ -448,6 +448,9 @@ func (c *conn) appendAnswer(r *request) (verb string, err error) {
 		c.end(ending{code: websocket.CloseNormalClosure})
 		return "bye", c.appendWritten(r)
 	case *recipeRequest:
+		if e, ok := r.err.(*op.Error); ok {
+			r.err = c.s.guard.Explain(c.who(), e)
+		}
 		if r.err != nil {
 			c.out.buf = c.codec.appendFailed(c.out.buf, f.id, r.err)
 		} else {
@@ -462,6 +465,11 @@ func (c *conn) appendAnswer(r *request) (verb string, err error) {
 }
 
 func (c *conn) appendReply(r *request, info op.ReadInfo, res *op.Result) {
+	if told := c.s.guard.Explain(c.who(), res.Err); told != res.Err {
+		res = new(*res)
+		res.Err = told
+	}
+
 	reply := &c.out.reply
 	*reply = frame.Reply{ID: requestID(r.frame), Info: info, Result: res}
 	c.out.buf = c.codec.appendReply(c.out.buf, r.op, reply)
