@@ -15,6 +15,7 @@ func (s *Server) listen(ln net.Listener, tls bool) net.Listener {
 	l := &frontend.Listener{
 		Listener: ln, Conns: s.frontend.Conns, Spare: &s.frontend.Spare, Bytes: frontend.HTTPConnBytes,
 		LossTimeout: s.limits.WriteTimeout, Inspect: s.zooKeeperWarning(),
+		Closable: &s.frontend.Closable, ClosableAfter: max(frontend.MinIdle, s.limits.HeaderTimeout),
 	}
 	l.Count = func(by int) {
 		s.conns.add(by, 0)

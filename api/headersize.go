@@ -117,6 +117,7 @@ func meterHeaders(conn net.Conn, state http.ConnState) {
 	if state == http.StateHijacked { // for WebSocket, which frees the goroutine and the buffers
 		c.Resize(frontend.ConnBytes - frontend.HTTPConnBytes)
 	}
+	c.SetIdle(state == http.StateIdle)
 	c.inHeader.Store(state == http.StateNew || state == http.StateIdle)
 	if state == http.StateActive {
 		return

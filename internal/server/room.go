@@ -20,13 +20,15 @@ const (
 	roomInterval = 5 * time.Second
 )
 
-// watchRoom lowers the member's max-data by what its clients have borrowed, and reports a lack of room, until ctx ends.
+// watchRoom closes idle connections of a full member, lowers its max-data by what its clients have
+// borrowed, and reports a lack of room, until ctx ends.
 func (r *running) watchRoom(ctx context.Context, b budget.Budget, conditions *condition.List) {
 	for borrow, report := time.Tick(borrowInterval), time.Tick(roomInterval); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-borrow:
+			r.frontend.CloseIdle()
 			r.member.SetBorrowed(b.Borrowed(r.frontend.Memory.Usage().Used))
 		case <-report:
 			conditions.Set(condition.NoRoomForFailover, "", checkFailover(r.frontend, r.member.Status().Members))

@@ -24,6 +24,7 @@ import (
 	"log/slog"
 	"runtime"
 	"sync"
+	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/budget"
 	"github.com/coord-kv/coord/op"
@@ -80,6 +81,7 @@ type Frontend struct {
 	Vital *Pool // its requests that have no room in Requests or Uploads
 
 	OldStates OldStates
+	Closable  Closable
 
 	exempt    []*Pool       // that don't count in Memory
 	member    StaleReporter // may be nil
@@ -135,6 +137,7 @@ func New(c Config) *Frontend {
 		}
 	}
 	f.OldStates = OldStates{Limit: b.OldStates, backend: c.Backend, log: c.Logger, readers: map[*reader]struct{}{}}
+	f.Closable = Closable{began: time.Now(), conns: map[*Conn]struct{}{}}
 	f.SetPressure(budget.Roomy)
 	if member, ok := c.Backend.(StateSizer); ok {
 		f.borrowFrom(member, b)

@@ -31,6 +31,11 @@ type Listener struct {
 	WriteTimeout time.Duration                  // of each write; 0 for none
 	LossTimeout  time.Duration                  // after which a lost client is noticed, see detectLoss; 0 for the system's
 
+	// Closable is nil unless the front end calls Conn.SetIdle. ClosableAfter is the time without
+	// input from which such a connection may be closed. A request's header must not take longer.
+	Closable      *Closable
+	ClosableAfter time.Duration
+
 	// With a Rate, a goroutine accepts, so that Accept can wait for both new and delayed connections.
 	start sync.Once
 	ready chan accepted
@@ -182,6 +187,8 @@ func (l *Listener) accept() (net.Conn, error) {
 		conn := &Conn{Conn: c, Client: client, Refusal: refusal, listener: l, bytes: l.Bytes}
 		if refusal != nil {
 			l.Spare.add(conn)
+		} else if l.Closable != nil {
+			l.Closable.add(conn)
 		}
 		return conn, nil
 	}
@@ -212,6 +219,9 @@ type Conn struct {
 	listener *Listener
 	begun    atomic.Bool // input was seen
 
+	idle    atomic.Int64 // since when, see SetIdle
+	writing atomic.Bool  // HTTP/2 reports a connection as idle before its last write
+
 	mu     sync.Mutex
 	closed bool
 	bytes  int64 // counted in Conns.Memory
@@ -240,6 +250,9 @@ const tlsHandshake = 0x16
 // member that is too busy to answer handshakes in time would otherwise stay busy with the abandoned ones.
 func (c *Conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
+	if n > 0 && !c.restartIdle() {
+		return 0, io.EOF
+	}
 	if c.Saw(b[:n]) && b[0] == tlsHandshake && hungUp(c) {
 		return 0, io.EOF
 	}
@@ -263,6 +276,9 @@ func (c *Conn) Write(b []byte) (int, error) {
 	if t := c.listener.WriteTimeout; t > 0 {
 		c.SetWriteDeadline(time.Now().Add(t))
 	}
+
+	c.writing.Store(true)
+	defer c.writing.Store(false)
 	return c.Conn.Write(b)
 }
 
@@ -291,6 +307,9 @@ func (c *Conn) free() {
 	if c.Refusal != nil {
 		c.listener.Spare.remove(c)
 		return
+	}
+	if all := c.listener.Closable; all != nil {
+		all.remove(c)
 	}
 	if memory := c.listener.Conns.Memory; memory != nil {
 		memory.Give(c.Client, c.bytes)

@@ -101,11 +101,22 @@ func (c *conn) await(timeout time.Duration) bool {
 		if left, slack := time.Until(c.readBy), timeout/64; left < timeout || left > timeout+slack {
 			c.setReadBy(time.Now().Add(timeout + slack))
 		}
+
+		c.setIdle(true)
 		for len(c.input) == 0 && c.read() == nil {
 			c.skipEmptyLine()
 		}
+		if !c.setIdle(false) {
+			return false
+		}
 	}
 	return len(c.input) > 0 && !c.busy.Swap(true)
+}
+
+// setIdle reports whether the connection is still open. Its listener may close it while it is idle.
+func (c *conn) setIdle(idle bool) bool {
+	closable, ok := c.Conn.(interface{ SetIdle(bool) bool })
+	return !ok || closable.SetIdle(idle)
 }
 
 // skipEmptyLine ignores the line break that old clients send after the body of a POST, as net/http does.
