@@ -2,7 +2,9 @@ package api
 
 import (
 	"errors"
+	"net/http"
 	"runtime"
+	"time"
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/memory"
@@ -60,7 +62,7 @@ func (c *call) weighData(res *op.Result) error {
 	for i := range res.Nodes {
 		bytes += len(res.Nodes[i].Data)
 	}
-	return c.weigh(bytes / (frontend.LargeAnswer / frontend.ManyEvents))
+	return c.weigh(frontend.AsNodes(bytes))
 }
 
 // endBuild gives up the call's turn, if it has one.
@@ -69,4 +71,32 @@ func (c *call) endBuild() {
 		c.building = false
 		<-c.s.builds
 	}
+}
+
+// reserve waits for room for a response of about n bytes. It is for a call that can't simply drop
+// its response, or that waits for something else while it has parts of it.
+func (c *call) reserve(n int, patience time.Duration) error {
+	c.reserved = true
+	c.room = c.s.frontend.Reserve(c.who.Client, n)
+	return c.room.Await(c.r.Context(), patience)
+}
+
+// countAnswer counts a complete response in place of its room. The error says why it can't be sent.
+func (c *call) countAnswer(n int) (taken int64, err error) {
+	defer c.room.Release()
+	if c.reserved {
+		if taken, ok := c.s.frontend.Overdraw(c.who.Client, n); ok {
+			c.answerBytes += taken
+			return taken, nil
+		}
+	}
+
+	taken, err = c.takeAnswer(n)
+	switch {
+	case err == nil || c.r.Method == http.MethodGet:
+		return taken, err
+	case c.reserved:
+		return 0, frontend.ErrDropped
+	}
+	return 0, nil // the write is done, and its response grows only with its request
 }

@@ -67,6 +67,9 @@ type call struct {
 	building  bool // the call has a turn to build its response
 	onlySmall bool // see buildSmall
 
+	reserved bool           // reserve was called
+	room     *frontend.Room // may be nil even then
+
 	answerBytes int64       // see takeAnswer
 	shed        atomic.Bool // the member needs the memory of the state that the call holds; other goroutines set it
 }
@@ -213,6 +216,7 @@ func (c *call) run() (err error) {
 	}
 	defer c.releaseMemory()
 	defer c.endBuild()
+	defer func() { c.room.Release() }()
 	if err := c.readBody(); err != nil {
 		return err
 	}
@@ -464,14 +468,13 @@ func (c *call) respond(status int, contentType string, body []byte) {
 	c.write(status, []string{contentType}, body)
 }
 
-// respondBytes writes a response that is JSON already. If the memory budget has no space for a large response to a GET request, the
-// request fails. The response to a write is always sent, because the write has been done.
+// respondBytes writes a response that is JSON already. The request fails if countAnswer does.
 func (c *call) respondBytes(status int, body []byte) {
 	if c.route.lasts && c.r.Method == http.MethodGet && c.revoked() != nil {
 		return // serveWhileAdmitted answers
 	}
-	taken, err := c.takeAnswer(len(body))
-	if err != nil && c.r.Method == http.MethodGet {
+	taken, err := c.countAnswer(len(body))
+	if err != nil {
 		c.overBudget = err
 		return
 	}

@@ -64,6 +64,7 @@ func (x *conn) RenewAt() (time.Time, <-chan struct{}) {
 		x.c.s.backend.KeepAliveLater(x.ID, func(error) {}, nil)
 	}
 	x.waited = true
+	x.c.room.Release() // the wait may be long
 	return x.due, x.retimed
 }
 

@@ -68,7 +68,10 @@ func (c *call) readPast(use func(context.Context, *past.Reader) error) error {
 	if err != nil {
 		return err
 	}
-	return c.withPast(v, func(r *past.Reader) error { return use(c.r.Context(), r) })
+	return c.withPast(v, func(r *past.Reader) error {
+		r.Reserve = func(bytes int) error { return c.reserve(bytes, c.s.limits.WriteTimeout) }
+		return use(c.r.Context(), r)
+	})
 }
 
 // treeAt returns a node or subtree as it was at a valid zxid or time. The response has that zxid.
@@ -96,6 +99,9 @@ func (c *call) readNodeAt(in *spec.NodeAt) error {
 		case in.Raw:
 			c.respondRaw(n.Data)
 		default:
+			if err := c.weigh(frontend.AsNodes(len(n.Data))); err != nil {
+				return err
+			}
 			c.respondJSON(http.StatusOK, spec.OldNode{Path: in.Path, Zxid: tree.Zxid, OldValue: oldValue(&n)})
 		}
 		return nil

@@ -122,6 +122,7 @@ func (w *watching) sendOpening() error {
 	// the call of hold doesn't count.
 	if w.page != nil {
 		defer w.c.hold(frontend.WholeState)()
+		w.page = nil // nothing would count it while the stream waits
 	}
 
 	first := []byte("retry: 1000\n\n")
@@ -139,23 +140,47 @@ func (w *watching) sendOpening() error {
 // sendInitial sends the initial state in pages. Only the last page has an id, so a client that loses its connection before that
 // starts again with the first page.
 func (w *watching) sendInitial() error {
-	for page := w.page; page != nil; {
-		b := encode.AppendZxid([]byte("event: initial\ndata: {"), "zxid", w.pos)
-		w.c.s.frontend.CatchUp(len(page.Nodes), func() { b = encode.AppendNodes(append(b, `,"nodes":`...), page.Nodes) })
-		b = append(encode.AppendBool(append(b, ','), "more", page.More), "}\n"...)
-		if !page.More {
-			w.state, w.page = nil, nil
-			return w.send(appendID(b, w.pos))
-		}
-		if err := w.send(append(b, '\n')); err != nil {
+	for after := ""; w.state != nil; {
+		b, next, err := w.encodePage(after)
+		if err != nil {
 			return err
 		}
-		var err error
-		if page, err = w.readPage(page.Nodes[len(page.Nodes)-1].Path); err != nil {
+
+		after = next
+		if next == "" {
+			w.state, b = nil, appendID(b, w.pos)
+		} else {
+			b = append(b, '\n')
+		}
+		if err := w.send(b); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// encodePage returns a message of the initial state without its end, and its last path if another
+// one follows.
+func (w *watching) encodePage(after string) (b []byte, next string, err error) {
+	var page *op.Result
+	w.c.s.frontend.Build(handler.InitialNodes(w.state, &w.filter), func() int {
+		if page, err = w.readPage(after); err != nil {
+			return 0
+		}
+		return handler.ResultBytes(page)
+	}, func() {
+		if err != nil {
+			return
+		}
+
+		b = encode.AppendZxid([]byte("event: initial\ndata: {"), "zxid", w.pos)
+		b = encode.AppendNodes(append(b, `,"nodes":`...), page.Nodes)
+		b = append(encode.AppendBool(append(b, ','), "more", page.More), "}\n"...)
+		if page.More {
+			next = page.Nodes[len(page.Nodes)-1].Path
+		}
+	})
+	return b, next, err
 }
 
 // sendEvents sends the available events, and reports whether it has sent anything. If the watch can't continue from its position, it

@@ -5,6 +5,8 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/access"
+	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/protocol/encode"
 )
 
@@ -14,15 +16,31 @@ func (c *call) runTxn(in *spec.Txn) error {
 	if c.overRate == nil {
 		c.charge(access.Writes(t))
 	}
+
+	// With a key, it may have taken effect before, and the limit session_results bounds its response.
+	expected := 0
+	if len(c.r.Header["Idempotency-Key"]) == 0 {
+		expected = handler.TxnBytes(c.s.backend, c.who.Auth, t)
+	}
+	if err := c.reserve(expected, c.s.limits.WriteTimeout); err != nil {
+		return err
+	}
+
 	res, err := c.do(t)
 	if err != nil {
 		return err
 	}
+
+	size := handler.ResultBytes(res)
+	if c.weigh(frontend.AsNodes(size)) != nil { // the client has hung up
+		return frontend.ErrDropped
+	}
+
 	ops, branch := t.Then, "ops"
 	if res.Else {
 		ops, branch = t.Else, "else"
 	}
-	b := encode.AppendZxid([]byte{'{'}, "zxid", res.Zxid)
+	b := encode.AppendZxid(append(make([]byte, 0, statBytes+size), '{'), "zxid", res.Zxid)
 	b = encode.AppendString(append(b, `,"branch":`...), branch)
 	b = encode.AppendResults(append(b, `,"results":`...), ops, res.Results)
 	c.respondBytes(http.StatusOK, append(b, '}', '\n'))

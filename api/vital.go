@@ -27,9 +27,6 @@ func isVital(rt *route) bool {
 // checkPlace ends a connection that has only a spare place, and refuses its request unless that is vital.
 func (c *call) checkPlace() error {
 	conn, ok := c.r.Context().Value(connKey{}).(*meteredConn)
-	if ok {
-		conn.SetIdle(false) // net/http reports no StateActive for a request that it had buffered
-	}
 	if !ok || conn.Refusal == nil {
 		return nil
 	}

@@ -207,6 +207,8 @@ type ref struct {
 	offset, end int32
 }
 
+func (r ref) Size() int { return int(r.end - r.offset) }
+
 func (r ref) Load(ctx context.Context) (*history.Record, error) {
 	var raw []byte
 	err := r.j.use(ctx, r.lane, r.segment, func() (err error) {

@@ -19,3 +19,20 @@ func (f *Frontend) CatchUp(n int, prepare func()) {
 	}
 	prepare()
 }
+
+// AsNodes returns as how many nodes that many bytes count: a large response as ManyEvents.
+func AsNodes(bytes int) int { return bytes / (LargeAnswer / ManyEvents) }
+
+// Build is CatchUp for a message that may be large with few nodes. read finds the nodes, and returns
+// their size. Values take no memory until encode copies them, but a long list of nodes does.
+func (f *Frontend) Build(nodes int, read func() (bytes int), encode func()) {
+	if nodes < ManyEvents {
+		f.CatchUp(AsNodes(read()), encode)
+		return
+	}
+
+	f.CatchUp(nodes, func() {
+		read()
+		encode()
+	})
+}

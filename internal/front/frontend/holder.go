@@ -94,6 +94,7 @@ func (p *Pool) GiveFor(h *Holder, c Client, n int64) {
 	defer p.mu.Unlock()
 	h.add(-n)
 	p.giveLocked(c, n)
+	p.wakeLocked()
 }
 
 // HeldBy returns what a connection holds.

@@ -42,10 +42,12 @@ type Pool struct {
 	due    map[Client]time.Time // when a client in held will have paid off what it has taken at Rate
 	over   int64                // refusals because of the client's own use
 	full   int64                // refusals because of the use of others
-	waits  int64                // of holders
+	waits  int64                // of holders and rooms
 	logged time.Time            // when a client was last named in the log
 
 	loggedFull time.Time // when the log last said that the pool is full; not logged, because that line must not hide a leak
+
+	waiting []*Room // oldest first
 
 	withheld int64 // the part of Total that only connections get
 	tight    bool  // because the member's memory is short
@@ -105,6 +107,7 @@ func (p *Pool) withhold(n int64, tight bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.withheld, p.tight = n, tight
+	p.wakeLocked()
 }
 
 // stopGrowth withholds all but what is in use and room more. Until the next withhold, further calls change nothing.
@@ -140,6 +143,7 @@ func (p *Pool) Give(c Client, n int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.giveLocked(c, n)
+	p.wakeLocked()
 }
 
 // Move lets another client hold what one has taken. It ignores the share, because nothing more is in use. p must have no Memory.
@@ -148,6 +152,7 @@ func (p *Pool) Move(from, to Client, n int64) {
 	defer p.mu.Unlock()
 	p.giveLocked(from, n)
 	p.takeLocked(to, n)
+	p.wakeLocked()
 }
 
 func (p *Pool) giveLocked(c Client, n int64) {
@@ -310,7 +315,7 @@ type Usage struct {
 	Largest int64 // what the client holds that holds most
 	Over    int64 // refusals because of the client's own use
 	Full    int64 // refusals because of the use of others
-	Waits   int64 // times that a [Holder] had to wait
+	Waits   int64 // times that a [Holder] or a [Room] had to wait
 
 	Holder     Client // that holds most
 	Share      int64  // of that client

@@ -33,6 +33,9 @@ func newAccount(a *fsm.Access, x fsm.Account) *spec.Account {
 func ListAccounts(_ context.Context, x Request, _ *spec.None) (*spec.Accounts, error) {
 	out, a := &spec.Accounts{Accounts: []spec.Account{}}, x.State().Access()
 	for account := range a.Accounts() {
+		if err := x.Weigh(1); err != nil {
+			return nil, err
+		}
 		out.Accounts = append(out.Accounts, *newAccount(a, account))
 	}
 	return out, nil

@@ -27,6 +27,9 @@ func readableNames(x Lister, dir string, p spec.Page) (spec.Names, error) {
 			out.Hidden++
 		case !readable:
 		case p.Limit == 0 || len(out.Names) < p.Limit:
+			if err := x.Weigh(1); err != nil {
+				return out, err
+			}
 			out.Names = append(out.Names, name)
 		default:
 			out.Next = out.Names[p.Limit-1]

@@ -43,33 +43,35 @@ func newSession(v *fsm.View, s fsm.Session, auth []op.Identity) spec.Session {
 // ListSessions answers spec.ListSessions.
 func ListSessions(_ context.Context, x Request, in *spec.SessionPage) (*spec.Sessions, error) {
 	page := spec.Sessions{Sessions: []spec.Session{}}
-	addSessions(x, &page, in, false)
-	return &page, nil
+	return &page, addSessions(x, &page, in, false)
 }
 
 // ListLeases answers spec.ListLeases.
 func ListLeases(_ context.Context, x Request, in *spec.SessionPage) (*spec.Leases, error) {
 	page := spec.Sessions{Sessions: []spec.Session{}}
-	addSessions(x, &page, in, true)
-	return (*spec.Leases)(&page), nil
+	return (*spec.Leases)(&page), addSessions(x, &page, in, true)
 }
 
 // addSessions adds sessions to a page until it is full.
-func addSessions(x Request, page *spec.Sessions, in *spec.SessionPage, leases bool) {
+func addSessions(x Request, page *spec.Sessions, in *spec.SessionPage, leases bool) error {
 	for s := range x.State().Sessions(in.After) {
 		if leases && !s.Lease {
 			continue
 		}
 		if n := len(page.Sessions); n == in.Limit {
 			page.Next = page.Sessions[n-1].ID
-			return
+			return nil
 		}
 		if !MaySee(x.State(), s, x.Auth()) {
 			page.Hidden++
 			continue
 		}
+		if err := x.Weigh(1); err != nil {
+			return err
+		}
 		page.Sessions = append(page.Sessions, newSession(x.State(), s, x.Auth()))
 	}
+	return nil
 }
 
 // MaySee reports whether a session is shown to the caller. If there are rules, only administrators see those of others.

@@ -77,6 +77,15 @@ func (r *Reader) List(ctx context.Context, l Listing) (*Page, error) {
 		return nil, err
 	}
 	trim()
+
+	size, largest := 0, 0
+	for _, f := range all {
+		size, largest = size+f.ref.Size(), max(largest, f.ref.Size())
+	}
+	if err := r.reserve(min(size, fsm.PageBytes+largest)); err != nil {
+		return nil, err
+	}
+
 	p, bytes := &Page{Horizon: h.Max(erased)}, 0
 	var at Cursor
 	for _, f := range all {

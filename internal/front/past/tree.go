@@ -96,6 +96,10 @@ func (t *Tree) Node(ctx context.Context) (op.Node, error) {
 	}
 	changed := w != nil && w.path == t.root
 	if changed && w.ref != nil {
+		if err := t.r.reserve(w.ref.Size()); err != nil {
+			return op.Node{}, err
+		}
+
 		n, err := t.old(ctx, w)
 		if err == nil && n.Unreadable() {
 			err = &op.Error{Code: op.Denied, Path: t.root, Detail: "the ACL that " + t.root + " had then doesn't let you read it"}

@@ -239,11 +239,11 @@ func (c *conn) freeRoom() {
 	c.out.taken = 0
 }
 
-// appendLarge calls f, which appends about size nodes or events. If the result exceeds the memory budget, it removes it
+// appendLarge appends a message with Frontend.Build. If the result exceeds the memory budget, it removes it
 // again and returns the error.
-func (c *conn) appendLarge(size int, f func()) *op.Error {
+func (c *conn) appendLarge(nodes int, read func() (bytes int), encode func()) *op.Error {
 	from := len(c.out.buf)
-	c.s.frontend.CatchUp(size, f)
+	c.s.frontend.Build(nodes, read, encode)
 	// The size is known only after encoding. The budget is taken until flush has written the bytes.
 	taken, err := c.s.frontend.TakeAnswer(c.who().Client, len(c.out.buf)-from)
 	if err != nil {

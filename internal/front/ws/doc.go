@@ -10,6 +10,7 @@
 //	hello.go    handles the first frame, which may open or resume a session
 //	request.go  keeps the requests in progress within their limits; read.go and write.go start and answer them
 //	sequence.go tells a repeated write from one that takes the number of a refused write
+//	txnroom.go  lets a transaction wait for room for its response
 //	output.go   queues what is ready, and decides who sends it; batch.go encodes and writes it
 //	bulk.go     lets pings and other small messages pass a long download; heldpongs.go says when not
 //	watch.go    keeps the watches, and delivers their events; await.go is a read that waits for one event
@@ -29,7 +30,7 @@
 //     sent the previous ones, so a client that doesn't read causes no memory use.
 //   - The poller (idle.go) stands in for the readers of idle connections, on Linux and without TLS. These have no goroutine.
 //   - The sweep checks all connections, and never blocks.
-//   - Each request of a recipe has a goroutine while it waits or holds something.
+//   - Each request of a recipe has a goroutine while it waits or holds something, and so has a transaction that waits for room.
 //
 // # Locks
 //

@@ -26,7 +26,9 @@ type input struct {
 	inMessage bool // the library hasn't read all of the current message
 	busy      bool // the last message came soon after the one before
 	handed    bool // the member may have requests that need to be driven
-	ending    bool // the connection is ending; updated after each message
+
+	waiting *waitingTxns // nil until a transaction has to wait
+	ending  bool         // the connection is ending; updated after each message
 
 	limited bool // there is a deadline for reading; guarded by conn.mu, because the sweep sets it
 }

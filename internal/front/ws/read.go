@@ -127,8 +127,10 @@ var found = sync.Pool{New: func() any { return new(op.Result) }}
 // that is the error.
 func (c *conn) appendFound(r *request, o op.Op) *op.Error {
 	res := found.Get().(*op.Result)
-	err := c.appendLarge(handler.Listed(r.view, o), func() {
+	err := c.appendLarge(handler.Listed(r.view, o), func() int {
 		*res = r.view.Read(o, c.who().Auth)
+		return handler.ResultBytes(res)
+	}, func() {
 		c.appendReply(r, r.info, res)
 	})
 	if err == nil {

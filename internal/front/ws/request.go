@@ -56,6 +56,7 @@ type request struct {
 	audit   *access.Write      // nil if the audit log needs no record
 	ended   *subscription      // the watch that this request ends
 	submit  frontend.Submitter // of a write; it stays when the request is reused
+	room    *frontend.Room     // for the response to a write
 
 	res  *op.Result
 	view *fsm.View
@@ -188,7 +189,7 @@ func weight(f any, bytes int64) int64 {
 		return bytes
 	}
 	t, ok := w.Op.(*op.Txn)
-	if ok && slices.ContainsFunc(slices.Concat(t.Then, t.Else), func(o op.Op) bool { return o.Verb().Reads() }) {
+	if ok && hasOp(t, reads) {
 		return max(bytes, maxHeldBytes/2)
 	}
 	return bytes
@@ -315,7 +316,7 @@ func (r *request) endable() bool {
 func (r *request) withoutAnswer() *request {
 	return &request{
 		frame: r.frame, op: r.op, start: r.start, parked: r.parked, active: r.active, shared: r.shared, msg: r.msg, bytes: r.bytes,
-		repeat: r.repeat, seq: r.seq, watch: r.watch, audit: r.audit,
+		repeat: r.repeat, seq: r.seq, watch: r.watch, audit: r.audit, room: r.room,
 	}
 }
 
@@ -367,6 +368,7 @@ func (r *request) drop() {
 		pongs.Put(r)
 		return
 	}
+	r.room.Release()
 	if r.ended != nil {
 		r.ended.close()
 	}

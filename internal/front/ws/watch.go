@@ -151,6 +151,8 @@ func (c *conn) unwatch(r *request, id uint64) {
 		c.answerGivenUp(begun, nil)
 		c.finish(r)
 		return
+	case w == nil && begun != nil && !begun.room.Granted():
+		begun.room.Release() // doWithRoom answers
 	case w == nil:
 		r.err = op.Errorf(op.BadRequest, "there is no watch %d on this connection", id)
 	case begun != nil:
@@ -327,8 +329,13 @@ func (c *conn) deliverInitial(w *subscription) error {
 	var page *op.Result
 	var err error
 	// The page is read in its turn too. Otherwise each connection that waits for one would hold a page that nothing counts.
-	refusal := c.appendLarge(handler.InitialNodes(w.state, &w.filter), func() {
-		if page, err = w.page(w.state); err == nil {
+	refusal := c.appendLarge(handler.InitialNodes(w.state, &w.filter), func() int {
+		if page, err = w.page(w.state); err != nil {
+			return 0
+		}
+		return handler.ResultBytes(page)
+	}, func() {
+		if err == nil {
 			c.out.buf = c.codec.append(c.out.buf, &frame.Initial{Watch: w.id, Pos: w.pos, Nodes: page.Nodes, More: page.More})
 		}
 	})
@@ -377,11 +384,16 @@ func (c *conn) appendEvents(w *subscription, events []op.Event, pos op.Zxid) err
 	f := &c.out.news
 	*f = frame.Events{Watch: w.id, Pos: pos}
 	defer func() { f.Events = nil }() // the batch goes back to its pool, and must not keep the data
-	err := c.appendLarge(len(events), func() {
+	err := c.appendLarge(len(events), func() (bytes int) {
 		f.Events = handler.WithDataUpTo(bulkBytes, v, w.filter.Auth, events)
 		if n := len(f.Events); n < len(events) {
 			f.Pos = events[n-1].Zxid
 		}
+		for i := range f.Events {
+			bytes += len(f.Events[i].Data)
+		}
+		return bytes
+	}, func() {
 		c.out.buf = c.codec.append(c.out.buf, f)
 	})
 	if err != nil {

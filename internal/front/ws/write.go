@@ -66,6 +66,13 @@ func (c *conn) doLater(r *request, req op.Request) {
 		req.Epoch = c.session.Epoch()
 	}
 	c.in.handed, r.audit = true, c.s.guard.Begin(c.who(), &req)
+
+	c.keepOrder(req.Op)
+	if !c.reserveRoom(r, &req) {
+		c.doWithRoom(r, req)
+		return
+	}
+
 	if r.submit == nil {
 		r.submit = frontend.NewSubmitter(c.s.backend, r.decided)
 	}
@@ -184,9 +191,8 @@ func (c *conn) appendWritten(r *request) error {
 		res = &op.Result{Zxid: res.Zxid, Err: &e}
 	}
 	c.show(res.Zxid)
-	c.appendReply(r, op.ReadInfo{Zxid: res.Zxid}, res)
-	if res.Err != nil {
-		return res.Err
+	if err := c.appendDecided(r, res); err != nil {
+		return err
 	}
 	return nil
 }

@@ -96,6 +96,8 @@ type Journal interface {
 
 // Ref is the place of a record in the journal.
 type Ref interface {
+	// Size returns about how many bytes Load reads.
+	Size() int
 	// Load returns the record, or history_gone if the journal has lost or erased it since the scan.
 	Load(ctx context.Context) (*Record, error)
 }

@@ -1,0 +1,16 @@
+package planted
+
+// Bugs of a member that has no room for responses or connections.
+func init() {
+	bugs = append(bugs, []bug{
+		{"burst-txn-without-room", "a transaction is executed before its response has room", []edit{
+			{"api/txn.go", `c.reserve(expected,`, `c.reserve(0*expected,`},
+		}, "api"},
+		{"burst-closes-stream", "a full member closes connections that are in use", []edit{
+			{"api/headersize.go", `c.SetIdle(state == http.StateIdle)`, `c.SetIdle(true)`},
+		}, "api"},
+		{"burst-closes-newest", "a full member closes the connections that were used last", []edit{
+			{"internal/front/frontend/idle.go", `cmp.Compare(a.since, b.since)`, `cmp.Compare(b.since, a.since)`},
+		}, "internal/front/frontend"},
+	}...)
+}
