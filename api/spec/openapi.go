@@ -178,9 +178,12 @@ func joinOperation(i *Info, o, schemas object) {
 	if one == nil {
 		one = []any{schema}
 	}
-	if out := schemaOf(i.Out, schemas); out["$ref"] != schema["$ref"] {
-		one = append(one, out)
+	out := schemaOf(i.Out, schemas)
+	if out["$ref"] == schema["$ref"] { // a oneOf would change the types of generated clients
+		return
 	}
+
+	one = append(one, out)
 	for n, s := range one {
 		if name, ok := s.(object)["$ref"].(string); ok && i.Path != nodePattern { // only those of nodes were released with names
 			one[n] = schemas[path.Base(name)]

@@ -38,7 +38,7 @@ func noteRemaining(ctx context.Context, a *command.Invocation, account string) {
 
 	// Another cluster has sessions with the same ids. COORD_OUTPUT could select a form without accounts.
 	here := func(line string) string { return command.Typed(a.Cmd).SameService(a.Cmd, line) }
-	a.Note(`%s | awk '$NF == "%s" {print $1}' | xargs -r -n1 %s`, here("coord sessions ls -o table"), account, here("coord sessions kill"))
+	a.Note(`%s | awk '$NF == "%s" {print $1}' | xargs -r -n1 %s`, here("coord sessions ls -o table"), account, here("coord sessions close --kill"))
 }
 
 func sessionsOf(ctx context.Context, a *command.Invocation, account string) (all []spec.Session, _ error) {

@@ -48,7 +48,7 @@ function SignIn() {
 function Explanation({ path, identities }) {
   /** @type {Live<Rights>} */
   const { data: rights, problem } = useLive(view('rights', { name: path }))
-  /** @type {{path: string, acl: Grant[]} | undefined} */
+  /** @type {{path: string, acl: Grant[], prefix?: boolean} | undefined} */
   const rule = useLive(rights?.administrator && eventual('/v1/rules' + escapePath(path))).data?.rule
   const who = identities.find(i => i.scheme === 'user')?.id ?? 'anyone'
   const test = coord.testRule(who, path)
