@@ -47,7 +47,7 @@ func (c *call) slowFailure(err error) {
 		return
 	}
 
-	if problem.Of(err).What.Outcome == op.Decided && c.s.guard.Throttle(&c.who) != nil {
+	if problem.Of(err).What.Outcome == op.Decided && c.s.guard.FailsTooOften(&c.who) {
 		_ = wakeup.Sleep(c.r.Context(), failedReleasePause) // the response is the same
 		c.waited += failedReleasePause
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
@@ -44,7 +45,11 @@ func (c conn) Do(ctx context.Context, o op.Op) (*op.Result, error) {
 func (c conn) DoOnce(ctx context.Context, o op.Op, key string) (*op.Result, error) {
 	role, wanted := roleOf(o), recipe.Wanted(ctx)
 	if role == acquiring && wanted != nil {
-		defer context.AfterFunc(wanted, c.t.e.signal)()
+		// Not at once: a call with a short deadline still gets a free lock.
+		late, cancel := background.AlmostGraced(wanted)
+		defer cancel()
+		defer context.AfterFunc(late, c.t.e.signal)()
+		wanted = late
 	}
 
 	for tries := 1; ; tries++ {

@@ -13,6 +13,9 @@ import (
 // Those of a kind rest together, and keep their order. With a pause for each, the request that has
 // waited longest would try least often, and lose each free place to newer ones.
 
+// rateBackoffCap is short, because the rate goes to those clients of an account that try most often.
+const rateBackoffCap = 400 * time.Millisecond
+
 // rest is the pause of one kind of refused requests.
 type rest struct {
 	active   bool
@@ -44,7 +47,11 @@ func (r *rest) advance(now time.Time, float func() float64, until func(time.Time
 		}
 	}
 
-	end := r.began.Add(backoff(r.refusals, backoffCap, func() float64 { return r.share }))
+	longest := backoffCap
+	if r.overRate != nil {
+		longest = rateBackoffCap
+	}
+	end := r.began.Add(backoff(r.refusals, longest, func() float64 { return r.share }))
 	if now.Before(end) {
 		until(end)
 		return

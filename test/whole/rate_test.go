@@ -158,6 +158,8 @@ func TestRateStillLimits(t *testing.T) {
 		}
 		set, plain := &op.Set{Path: "/shop", If: op.Always}, &op.Delete{Path: "/shop/plain", If: op.Always}
 		for what, o := range map[string]op.Op{
+			"a lasting marker":              &op.Create{Path: "/shop/a.waits"},
+			"many markers":                  with(slices.Repeat([]op.Op{&op.Create{Path: "/shop/attempts/a.waits", Kind: op.Ephemeral}}, 10)...),
 			"a plain deletion":              plain,
 			"a release and a deletion":      with(plain),
 			"a release and a change":        with(set),
@@ -249,5 +251,53 @@ func TestRateIsFair(t *testing.T) {
 		if most := slices.Max(others); most > 100 {
 			t.Errorf("one of 60 callers has waited for %d writes, want at most 100", most)
 		}
+	})
+}
+
+// A Lock enters the line twice if the holder has another naming scheme. The rate refuses the second
+// write here.
+func TestRateLeavesNoWaiter(t *testing.T) {
+	inTeam(t, func(x *team) {
+		name, waiter := x.name("locks"), x.session()
+		need(lock.New(x.session(), name, lock.Scheme("kazoo")).Lock(x.Context()))(x)
+		x.administer("/v1/accounts/shop?rate=1", "")
+		x.wait(time.Second)
+
+		ctx, cancel := context.WithTimeout(x.Context(), 100*time.Millisecond)
+		defer cancel()
+		_, err := lock.New(waiter, name).Lock(ctx)
+
+		x.wait(10 * time.Second)
+		line := need(waiter.Conn().Read(x.Context(), &op.Children{Path: "/locks/" + name}, op.ReadOptions{}))(x).Nodes
+		if !errors.Is(err, context.DeadlineExceeded) || len(line) != 1 {
+			t.Errorf("Lock got %v and left %d nodes, want the deadline and only the holder's node", err, len(line))
+		}
+	})
+}
+
+// A short deadline is about other holders, so a short pause for the rate doesn't cost a free lock.
+func TestRateSparesShortDeadlines(t *testing.T) {
+	inTeam(t, func(x *team) {
+		s, name := x.session(), x.name("locks")
+		x.administer("/v1/accounts/shop?rate=100", "")
+		for range 100 {
+			ctx, cancel := context.WithTimeout(x.Context(), time.Millisecond)
+			held := need(lock.New(s, name).Lock(ctx))(x)
+			cancel()
+			x.must("Unlock", held.Unlock(x.Context()))
+		}
+	})
+}
+
+func TestFailedReleasesLeaveRate(t *testing.T) {
+	inTeam(t, func(x *team) {
+		release := x.request("DELETE", "/v1/queues/"+x.name("queues")+"/items/49-0000000001?token=5")
+		x.administer("/v1/accounts/shop?rate=1", "")
+		x.wait(time.Second)
+
+		if release(x.Context()) == nil {
+			t.Fatal("acknowledging a missing item succeeded")
+		}
+		x.must("the next write", x.call(x.Context(), nil, "PUT", "/v1/nodes/shop", ""))
 	})
 }

@@ -28,6 +28,11 @@ const grace = 500 * time.Millisecond
 // Graced returns a context that ends a grace period after ctx, with the same cause.
 func Graced(ctx context.Context) (context.Context, context.CancelFunc) { return After(ctx, grace) }
 
+// AlmostGraced is like Graced, but ends early enough that the caller still gets the result.
+func AlmostGraced(ctx context.Context) (context.Context, context.CancelFunc) {
+	return After(ctx, grace-grace/10)
+}
+
 // After returns a context that ends d after ctx, with the same cause.
 func After(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	late, cancel := context.WithCancelCause(context.WithoutCancel(ctx))

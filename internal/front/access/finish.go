@@ -50,8 +50,8 @@ func (g *Guard) Finishes(c *Caller, session op.SessionID, o op.Op, v *fsm.View) 
 	switch {
 	case len(txn.Then)+len(txn.Else) == 0: // the libraries check a grant before they release it
 		f.grant.token = f.checked
-	case f.grant == subject{}:
-		f.grant.session = session
+	case f.grant == subject{}, f.keeps:
+		f.grant = subject{session: session}
 	}
 	return g.pass(c, f.grant)
 }
@@ -81,6 +81,7 @@ type finish struct {
 	auth []op.Identity
 
 	found   bool    // there is more than reads
+	keeps   bool    // a branch creates nodes, but ends no grant
 	grant   subject // zero if the state has none
 	checked op.Zxid // the token of a check
 	moved   int     // bytes of the item that is set aside
@@ -117,8 +118,11 @@ func (f *finish) accepts(ops []op.Op) bool {
 		case *op.Delete:
 			ok = slices.Contains(ended, x.Path) || belongs(x.Path)
 		case *op.Create:
-			ok = belongs(x.Path) && (x.Kind != op.Ephemeral || locknode.IsMarker(x.Path))
-			if x.Sequence || !strings.HasSuffix(op.Parent(x.Path), queuenode.Attempts) { // a release counts them again
+			ok = belongs(x.Path) && (x.Kind == op.Ephemeral) == locknode.IsMarker(x.Path)
+			f.keeps = f.keeps || ended == nil
+
+			// The release of an item writes its count once for each earlier attempt.
+			if x.Sequence || isProgress(x.Path) || !inQueue(op.Parent(x.Path), queuenode.Attempts) {
 				creates++
 			}
 		}

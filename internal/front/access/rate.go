@@ -17,6 +17,7 @@ type rates struct {
 
 type bucket struct {
 	*rate.Limiter
+	failures *rate.Limiter // of releases; apart, so that they cost the account no writes
 
 	mu     sync.Mutex
 	since  time.Time
@@ -58,6 +59,12 @@ func (g *Guard) Throttle(c *Caller) error {
 		return nil
 	}
 	return op.Errorf(op.RateLimited, "the account %s is limited to %d writes a second", c.account(), b.Burst())
+}
+
+// FailsTooOften counts a failed release, and reports whether these alone exceed the caller's rate.
+func (g *Guard) FailsTooOften(c *Caller) bool {
+	b := g.bucket(c)
+	return b != nil && !b.failures.AllowN(g.cfg.Now(), 1)
 }
 
 // Charge counts the rest of a request with this many writes, after Throttle has counted the first. The caller's next writes are
@@ -113,7 +120,7 @@ func (r *rates) bucket(account string, limit int) *bucket {
 		if r.buckets == nil || len(r.buckets) > op.MaxAccounts { // then some belong to removed accounts
 			r.buckets = map[string]*bucket{}
 		}
-		b = &bucket{Limiter: rate.NewLimiter(rate.Limit(limit), limit)}
+		b = &bucket{Limiter: rate.NewLimiter(rate.Limit(limit), limit), failures: rate.NewLimiter(rate.Limit(limit), limit)}
 		r.buckets[account] = b
 	}
 	return b

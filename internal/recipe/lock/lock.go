@@ -245,9 +245,13 @@ func (l *Lock) join(ctx context.Context, willWait bool) (*queuePosition, error) 
 		l.expectWait()
 	}
 	var leave []op.Op
+	var old *queuePosition
 	for range 3 {
 		p, err := l.enter(ctx, prefix, record, leave...)
 		if err != nil {
+			if old != nil {
+				recipe.CleanupFailed(l.conn, l.leave(old))
+			}
 			return nil, err
 		}
 		other := incompatibleNode(p, scheme)
@@ -260,7 +264,7 @@ func (l *Lock) join(ctx context.Context, willWait bool) (*queuePosition, error) 
 		}
 		prefix = next
 		scheme = namingScheme(p.rank.First)
-		leave = l.leaving(p)
+		old, leave = p, l.leaving(p)
 	}
 	return nil, op.Errorf(op.MixedDialect, "the naming scheme of the clients in %s keeps changing; try again", l.dir)
 }
