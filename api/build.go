@@ -4,7 +4,6 @@ import (
 	"errors"
 	"net/http"
 	"runtime"
-	"time"
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/memory"
@@ -75,17 +74,16 @@ func (c *call) endBuild() {
 
 // reserve waits for room for a response of about n bytes. It is for a call that can't simply drop
 // its response, or that waits for something else while it has parts of it.
-func (c *call) reserve(n int, patience time.Duration) error {
+func (c *call) reserve(n int) error {
 	c.reserved = true
 	c.room = c.s.frontend.Reserve(c.who.Client, n)
-	return c.room.Await(c.r.Context(), patience)
+	return c.room.Await(c.r.Context(), c.s.limits.WriteTimeout)
 }
 
-// countAnswer counts a complete response in place of its room. The error says why it can't be sent.
+// countAnswer counts a complete response. The error says why it can't be sent.
 func (c *call) countAnswer(n int) (taken int64, err error) {
-	defer c.room.Release()
 	if c.reserved {
-		if taken, ok := c.s.frontend.Overdraw(c.who.Client, n); ok {
+		if taken, ok := c.s.frontend.Overdraw(c.who.Client, c.room, n); ok {
 			c.answerBytes += taken
 			return taken, nil
 		}
@@ -98,5 +96,5 @@ func (c *call) countAnswer(n int) (taken int64, err error) {
 	case c.reserved:
 		return 0, frontend.ErrDropped
 	}
-	return 0, nil // the write is done, and its response grows only with its request
+	return 0, nil // the write is done, and its response has only its request or its own item
 }

@@ -35,6 +35,7 @@ func (b *bubble) must(request string) {
 // takeAllRoom leaves no room for a large response, and no turn to build one.
 func (b *bubble) takeAllRoom() (free func()) {
 	empty, done := fillUp(b.s.frontend.Answers), make(chan struct{})
+	emptyRooms := fillUp(b.s.frontend.Rooms)
 	for range cap(b.s.builds) {
 		b.s.builds <- struct{}{}
 	}
@@ -45,6 +46,7 @@ func (b *bubble) takeAllRoom() (free func()) {
 
 	return func() {
 		empty()
+		emptyRooms()
 		close(done)
 		for range cap(b.s.builds) {
 			<-b.s.builds
@@ -133,7 +135,7 @@ func TestNoRouteBuildsWithoutRoom(t *testing.T) {
 
 		for request, isLarge := range large {
 			var c *conversation
-			free, waits := b.takeAllRoom(), b.s.frontend.Answers.Usage().Waits
+			free, waits := b.takeAllRoom(), b.s.frontend.Rooms.Usage().Waits
 			early := allocatedBy(func() { c = b.send(request) })
 			free()
 
@@ -142,7 +144,7 @@ func TestNoRouteBuildsWithoutRoom(t *testing.T) {
 			case small && (isLarge || strings.Contains(got, `"overloaded"`)):
 				t.Errorf("%q: got %.300s, want a large response once there is room", request, got)
 			case regexp.MustCompile(`at=|history`).MatchString(request): // a scan has its own turns and buffers
-				if b.s.frontend.Answers.Usage().Waits == waits {
+				if b.s.frontend.Rooms.Usage().Waits == waits {
 					t.Errorf("%q: loaded records without room", request)
 				}
 			case !small && early >= len(got):
@@ -151,7 +153,7 @@ func TestNoRouteBuildsWithoutRoom(t *testing.T) {
 			synctest.Wait()
 		}
 
-		if used := b.s.frontend.Answers.Usage().Used; used != 0 {
+		if used := b.s.frontend.Answers.Usage().Used + b.s.frontend.Rooms.Usage().Used; used != 0 {
 			t.Errorf("%d bytes are held for nobody", used)
 		}
 	})
@@ -217,7 +219,7 @@ func TestBurstOfTransactionsIsServed(t *testing.T) {
 func TestTransactionWithoutRoomHasNoEffect(t *testing.T) {
 	inBubble(t, Limits{WriteTimeout: 15 * time.Second}, func(b *bubble) {
 		b.write(set("/big", largeValue))
-		empty := fillUp(b.s.frontend.Answers)
+		empty := fillUp(b.s.frontend.Rooms)
 		if got := b.send("POST /v1/txn\n\n{" + writeAndRead + "}").body(); !strings.Contains(got, `"overloaded"`) {
 			t.Errorf("got %.200s, want overloaded", got)
 		}
@@ -226,15 +228,8 @@ func TestTransactionWithoutRoomHasNoEffect(t *testing.T) {
 		s.say(2, `"op":"txn",`+writeAndRead)
 		s.expect(`"overloaded"`)
 
+		// A waiting transaction doesn't stop the reader, and ends with its connection.
 		s.say(3, `"op":"txn",`+writeAndRead)
-		s.say(4, `"op":"create","path":"/later"`)
-		s.expect(`"overloaded"`)
-		s.expect("/later")
-
-		// Waiting transactions don't stop the reader, and end with their connection.
-		for id := 5; id < 10; id++ {
-			s.say(id, `"op":"txn",`+readLarge)
-		}
 		s.say(10, `"op":"ping"`)
 		s.expect(`"id":10`)
 		s.Close()
@@ -243,8 +238,60 @@ func TestTransactionWithoutRoomHasNoEffect(t *testing.T) {
 		empty()
 		synctest.Wait()
 		got := b.ask("/v1/nodes/made").body()
-		if used := b.s.frontend.Answers.Usage().Used; used != 0 || !strings.HasPrefix(got, "404") {
+		if used := b.s.frontend.Rooms.Usage().Used; used != 0 || !strings.HasPrefix(got, "404") {
 			t.Errorf("%d bytes are held, and the node is %s; want neither", used, got)
+		}
+	})
+}
+
+func TestJSONWritesKeepOrderWithoutRoom(t *testing.T) {
+	inBubble(t, Limits{}, func(b *bubble) {
+		b.write(set("/big", largeValue))
+		s := b.burstSocket()
+		defer s.Close()
+
+		empty := fillUp(b.s.frontend.Rooms)
+		s.say(2, `"op":"txn",`+writeAndRead)
+		s.say(3, `"op":"create","path":"/made/later"`)
+		s.expect(largeValue)
+		s.expect(`"ok"`)
+
+		// With room, it stays taken until the client has the response.
+		empty()
+		s.say(4, `"op":"txn",`+readLarge)
+		unread := b.s.frontend.Rooms.Usage().Used
+		s.expect(largeValue)
+		synctest.Wait()
+		if read := b.s.frontend.Rooms.Usage().Used; unread == 0 || read != 0 {
+			t.Errorf("the response holds %d bytes before it is read and %d afterwards, want some and none", unread, read)
+		}
+	})
+}
+
+func TestSlowReadsDelayNoWrite(t *testing.T) {
+	inBubble(t, Limits{}, func(b *bubble) {
+		b.write(set("/big", largeValue))
+		b.must("POST /v1/queues/big/items\n\n" + largeValue)
+
+		fillUp(b.s.frontend.Answers)
+		b.must("POST /v1/txn\n\n{" + writeAndRead + "}")
+		b.must("POST /v1/queues/big/receive")
+	})
+}
+
+// Both receivers ask for room, so the first doesn't keep the queue's turn while it has none.
+func TestReceiveWithoutRoomPassesItsTurn(t *testing.T) {
+	inBubble(t, Limits{}, func(b *bubble) {
+		b.m.apply(&op.Request{Op: &op.SetLevel{Level: stateversion.Newest}, Auth: []op.Identity{op.Super}})
+		fillUp(b.s.frontend.Rooms)
+		first, second := b.send("POST /v1/queues/big/receive?wait=2s"), b.send("POST /v1/queues/big/receive?wait=2s")
+		synctest.Wait()
+
+		b.must("POST /v1/queues/big/items\n\n" + largeValue)
+		for _, c := range []*conversation{first, second} {
+			if got := c.body(); !strings.Contains(got, `"overloaded"`) {
+				t.Errorf("got %.200s, want overloaded", got)
+			}
 		}
 	})
 }
@@ -266,7 +313,7 @@ func TestUnexpectedResponseIsNeverRefused(t *testing.T) {
 
 			synctest.Wait()
 			for ok := true; ok; {
-				_, ok = b.s.frontend.Overdraw(frontend.Operator().Client, frontend.LargeAnswer)
+				_, ok = b.s.frontend.Overdraw(frontend.Operator().Client, nil, frontend.LargeAnswer)
 			}
 		}
 	})
@@ -278,7 +325,7 @@ func TestBinaryWritePassesWaitingTransaction(t *testing.T) {
 	b := f.dialBin()
 	b.plain()
 
-	empty := fillUp(f.s.frontend.Answers)
+	empty := fillUp(f.s.frontend.Rooms)
 	for id := range uint64(3) {
 		b.send(&frame.Write{ID: 1 + id, Op: &op.Txn{Then: []op.Op{&op.Get{Path: "/big"}}}})
 	}

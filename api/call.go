@@ -68,7 +68,7 @@ type call struct {
 	onlySmall bool // see buildSmall
 
 	reserved bool           // reserve was called
-	room     *frontend.Room // may be nil even then
+	room     *frontend.Room // may be nil
 
 	answerBytes int64       // see takeAnswer
 	shed        atomic.Bool // the member needs the memory of the state that the call holds; other goroutines set it

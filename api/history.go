@@ -69,7 +69,7 @@ func (c *call) readPast(use func(context.Context, *past.Reader) error) error {
 		return err
 	}
 	return c.withPast(v, func(r *past.Reader) error {
-		r.Reserve = func(bytes int) error { return c.reserve(bytes, c.s.limits.WriteTimeout) }
+		r.Reserve = c.reserve
 		return use(c.r.Context(), r)
 	})
 }

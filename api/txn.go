@@ -22,7 +22,7 @@ func (c *call) runTxn(in *spec.Txn) error {
 	if len(c.r.Header["Idempotency-Key"]) == 0 {
 		expected = handler.TxnBytes(c.s.backend, c.who.Auth, t)
 	}
-	if err := c.reserve(expected, c.s.limits.WriteTimeout); err != nil {
+	if err := c.reserve(expected); err != nil {
 		return err
 	}
 

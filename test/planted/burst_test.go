@@ -4,7 +4,7 @@ package planted
 func init() {
 	bugs = append(bugs, []bug{
 		{"burst-txn-without-room", "a transaction is executed before its response has room", []edit{
-			{"api/txn.go", `c.reserve(expected,`, `c.reserve(0*expected,`},
+			{"api/txn.go", `c.reserve(expected)`, `c.reserve(0*expected)`},
 		}, "api"},
 		{"burst-closes-stream", "a full member closes connections that are in use", []edit{
 			{"api/headersize.go", `c.SetIdle(state == http.StateIdle)`, `c.SetIdle(true)`},

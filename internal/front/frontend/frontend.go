@@ -66,6 +66,11 @@ type Frontend struct {
 	Answers   *Pool // bytes, see TakeAnswer
 	Scrapes   *Pool // requests for metrics
 
+	// Rooms has the bytes of each Room. It has half the size of Answers, in which their responses
+	// count too, so a burst of writes leaves room for reads. In one pool, reads would starve the
+	// writes that wait. It isn't among Pools, because it is normal for a burst to fill it.
+	Rooms *Pool
+
 	// ZooKeeperWatches aren't in Watches, because they take a fraction of the memory, and their clients need millions.
 	ZooKeeperWatches *Pool
 	// Notifications has the bytes of long backlogs of ZooKeeper's clients. They aren't in Answers, because one request can cause a
@@ -136,6 +141,7 @@ func New(c Config) *Frontend {
 			p.Advice = "to raise it, give the member more memory"
 		}
 	}
+	f.Rooms = &Pool{Unit: f.Answers.Unit, Name: f.Answers.Name, Option: f.Answers.Option, Advice: f.Answers.Advice, Total: b.Answers / 2}
 	f.OldStates = OldStates{Limit: b.OldStates, backend: c.Backend, log: c.Logger, readers: map[*reader]struct{}{}}
 	f.Closable = Closable{began: time.Now(), conns: map[*Conn]struct{}{}}
 	f.SetPressure(budget.Roomy)
@@ -144,7 +150,7 @@ func New(c Config) *Frontend {
 	}
 	f.Spare.places = SparePlaces(int(f.Conns.Total))
 	f.member, _ = c.Backend.(StaleReporter)
-	for _, p := range f.Pools() {
+	for _, p := range append(f.Pools(), f.Rooms) {
 		p.Logger, p.Refused = c.Logger, func() { c.Refused("overload") }
 	}
 	f.Conns.Refused = func() { c.Refused("connections") }

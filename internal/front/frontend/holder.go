@@ -94,7 +94,6 @@ func (p *Pool) GiveFor(h *Holder, c Client, n int64) {
 	defer p.mu.Unlock()
 	h.add(-n)
 	p.giveLocked(c, n)
-	p.wakeLocked()
 }
 
 // HeldBy returns what a connection holds.

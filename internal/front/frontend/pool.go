@@ -107,7 +107,6 @@ func (p *Pool) withhold(n int64, tight bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.withheld, p.tight = n, tight
-	p.wakeLocked()
 }
 
 // stopGrowth withholds all but what is in use and room more. Until the next withhold, further calls change nothing.
@@ -152,7 +151,6 @@ func (p *Pool) Move(from, to Client, n int64) {
 	defer p.mu.Unlock()
 	p.giveLocked(from, n)
 	p.takeLocked(to, n)
-	p.wakeLocked()
 }
 
 func (p *Pool) giveLocked(c Client, n int64) {

@@ -8,16 +8,19 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Room is a part of Answers for a response that doesn't exist yet. A write can't be refused once it
+// Room is memory for a response, from before it exists until it is sent.
+//
+// A write can't be refused once it
 // has taken effect, so it reserves the expected size before. It waits for that, because a burst of
 // quick readers would otherwise be refused for the time that their writes spend in the log.
 //
 // A small response has the Room nil.
 type Room struct {
-	f      *Frontend
-	client Client
-	bytes  int64
-	over   chan struct{} // closed when it is granted, or released before that
+	f        *Frontend
+	client   Client
+	expected int
+	bytes    int64         // in the pool; less for a huge response, which would never fit
+	over     chan struct{} // closed when it is granted, or released before that
 
 	granted, released bool // guarded by the pool's lock
 }
@@ -27,7 +30,8 @@ func (f *Frontend) Reserve(c Client, n int) *Room {
 	if n < LargeAnswer {
 		return nil
 	}
-	p, r := f.Answers, &Room{f: f, client: c, bytes: f.AnswerCost(n), over: make(chan struct{})}
+	p := f.Rooms
+	r := &Room{f: f, client: c, expected: n, bytes: min(int64(n), p.Alone()/2), over: make(chan struct{})}
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -38,15 +42,9 @@ func (f *Frontend) Reserve(c Client, n int) *Room {
 	return r
 }
 
-// grantLocked leaves room for reads, which are refused instead of waiting: a client gets about
-// half of its share, and in the second half of the pool, room for several such responses stays.
 func (p *Pool) grantLocked(r *Room) bool {
-	if 2*p.used > p.Total-p.withheld && 8*r.bytes > p.Total-p.withheld-p.used {
-		return false
-	}
-
 	held := p.held[r.client]
-	if 2*held+r.bytes > p.shareLocked(held) {
+	if held+r.bytes > p.shareLocked(held) {
 		return false
 	}
 
@@ -69,8 +67,8 @@ func (r *Room) Granted() bool {
 		return true
 	}
 
-	r.f.Answers.mu.Lock()
-	defer r.f.Answers.mu.Unlock()
+	r.f.Rooms.mu.Lock()
+	defer r.f.Rooms.mu.Unlock()
 	return r.granted
 }
 
@@ -88,19 +86,13 @@ func (r *Room) Await(ctx context.Context, patience time.Duration) error {
 		return op.Errorf(op.Draining, "this member is stopping; retry on another one")
 	}
 
-	if r.Granted() {
+	switch {
+	case r.Granted():
 		return nil
+	case ctx.Err() != nil: // not a refusal for the log
+		return op.Errorf(op.Timeout, "the wait for memory was cancelled")
 	}
-	return r.f.Answers.refuseRoom(r)
-}
-
-// refuseRoom counts what the client holds twice, as grantLocked does. Otherwise the refusal would
-// blame other clients.
-func (p *Pool) refuseRoom(r *Room) error {
-	p.mu.Lock()
-	held := p.held[r.client]
-	p.mu.Unlock()
-	return p.refuse(r.client, held+r.bytes)
+	return r.f.Rooms.refuse(r.client, r.bytes)
 }
 
 // Release gives the room back, or ends the wait for it. It may be called more than once.
@@ -109,7 +101,7 @@ func (r *Room) Release() {
 		return
 	}
 
-	p := r.f.Answers
+	p := r.f.Rooms
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
@@ -131,16 +123,18 @@ var ErrDropped = &op.Error{
 }
 
 // Overdraw is TakeAnswer for a write that was decided. Its response may exceed its Room, because
-// the state may have changed meanwhile. So it fails only at twice the size of the pool.
-func (f *Frontend) Overdraw(c Client, n int) (taken int64, ok bool) {
+// the state may have changed meanwhile. Only such a response can fail, at twice the size of the pool.
+func (f *Frontend) Overdraw(c Client, r *Room, n int) (taken int64, ok bool) {
 	p, cost := f.Answers, f.AnswerCost(n)
 	if cost == 0 {
 		return 0, true
 	}
 
+	expected := r != nil && r.Granted() && n <= 2*r.expected // escapes may double it
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.used+cost > 2*p.Total {
+	if !expected && p.used+cost > 2*p.Total {
 		p.full++
 		return 0, false
 	}

@@ -74,7 +74,11 @@ func branchBytes(b frontend.Backend, auth []op.Identity, ops []op.Op) (n int) {
 		if v == nil {
 			return fsm.PageBytes // unknown
 		}
+
 		n += readBytes(v, auth, o)
+		if int64(n) > 4*v.Limits().RequestBytes { // it fails with too_large, or has the largest room anyway
+			break
+		}
 	}
 	return n
 }

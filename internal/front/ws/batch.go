@@ -18,9 +18,10 @@ import (
 // batch is output that is being encoded. Only the sender uses it.
 type batch struct {
 	buf    []byte
-	frames int       // number of frames in buf
-	events []op.Zxid // the events in buf whose delivery time is measured
-	taken  int64     // memory budget that large responses in buf use
+	frames int              // number of frames in buf
+	events []op.Zxid        // the events in buf whose delivery time is measured
+	taken  int64            // memory budget that large responses in buf use
+	rooms  []*frontend.Room // of such responses
 
 	rest       queue // what isn't encoded yet of the queue that is being sent
 	byReader   bool  // the sender is the reader
@@ -237,6 +238,11 @@ func (c *conn) hold() (release func()) {
 func (c *conn) freeRoom() {
 	c.s.frontend.Answers.Give(c.who().Client, c.out.taken)
 	c.out.taken = 0
+
+	for _, room := range c.out.rooms {
+		room.Release()
+	}
+	c.out.rooms = nil
 }
 
 // appendLarge appends a message with Frontend.Build. If the result exceeds the memory budget, it removes it

@@ -327,6 +327,11 @@ func (c *conn) handle(m *message, f any) bool {
 	if f, ok := f.(*frame.Read); ok && c.readNow(f) {
 		return true // it has passed the memory's gate in appendLarge
 	}
+	switch f.(type) {
+	case *frame.Write, *frame.Bye, *recipeRequest:
+		c.keepOrder()
+	}
+
 	memory.Admit()
 	r := c.begin(m, f)
 	if r == nil {

@@ -41,22 +41,23 @@ func (q *requests) settle(r *request) bool {
 
 // request is a request in progress.
 type request struct {
-	frame   any   // frame.Frame or *recipeRequest
-	op      op.Op // of a read or write
-	start   time.Duration
-	msg     *message
-	bytes   int64              // counted in requests.held
-	repeat  bool               // the request may be a retry, so an earlier copy may have taken effect
-	seq     uint64             // of a write that was submitted; otherwise 0
-	abandon func() bool        // gives the request up; guarded by conn.mu; nil if it can't be given up
-	watch   *subscription      // the watch to start
-	parked  bool               // an await that has waited; it no longer counts in requests.count
-	active  bool               // counts in requests.active
-	shared  bool               // counts as one of the client's pipelined requests
-	audit   *access.Write      // nil if the audit log needs no record
-	ended   *subscription      // the watch that this request ends
-	submit  frontend.Submitter // of a write; it stays when the request is reused
-	room    *frontend.Room     // for the response to a write
+	frame      any   // frame.Frame or *recipeRequest
+	op         op.Op // of a read or write
+	start      time.Duration
+	msg        *message
+	bytes      int64              // counted in requests.held
+	repeat     bool               // the request may be a retry, so an earlier copy may have taken effect
+	seq        uint64             // of a write that was submitted; otherwise 0
+	abandon    func() bool        // gives the request up; guarded by conn.mu; nil if it can't be given up
+	watch      *subscription      // the watch to start
+	parked     bool               // an await that has waited; it no longer counts in requests.count
+	active     bool               // counts in requests.active
+	shared     bool               // counts as one of the client's pipelined requests
+	audit      *access.Write      // nil if the audit log needs no record
+	ended      *subscription      // the watch that this request ends
+	submit     frontend.Submitter // of a write; it stays when the request is reused
+	room       *frontend.Room     // for the response to a write
+	roomPassed bool               // to the output, which releases it
 
 	res  *op.Result
 	view *fsm.View
@@ -189,7 +190,7 @@ func weight(f any, bytes int64) int64 {
 		return bytes
 	}
 	t, ok := w.Op.(*op.Txn)
-	if ok && hasOp(t, reads) {
+	if ok && hasRead(t) {
 		return max(bytes, maxHeldBytes/2)
 	}
 	return bytes
@@ -368,7 +369,9 @@ func (r *request) drop() {
 		pongs.Put(r)
 		return
 	}
-	r.room.Release()
+	if !r.roomPassed {
+		r.room.Release()
+	}
 	if r.ended != nil {
 		r.ended.close()
 	}

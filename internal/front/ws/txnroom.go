@@ -13,49 +13,38 @@ import (
 )
 
 // A transaction that reads much waits for a frontend.Room before it is submitted. It does so in a
-// goroutine, so that pings and releases pass it. One with a sequence number or a key doesn't wait:
+// goroutine, so that pings pass it. One with a sequence number or a key doesn't wait:
 // it may have taken effect before, and the limit session_results bounds its response.
 
 // waitingTxns has such transactions of one connection. Only the reader uses it.
 type waitingTxns struct {
-	ctx    context.Context
-	refuse context.CancelFunc
-	all    sync.WaitGroup
-	change bool // one of them changes something
+	ctx   context.Context
+	hurry context.CancelFunc
+	all   sync.WaitGroup
 }
 
-// hasOp reports whether f is true for an operation in a branch of t.
-func hasOp(t *op.Txn, f func(op.Op) bool) bool {
-	return slices.ContainsFunc(t.Then, f) || slices.ContainsFunc(t.Else, f)
+func hasRead(t *op.Txn) bool {
+	reads := func(o op.Op) bool { return o.Verb().Reads() }
+	return slices.ContainsFunc(t.Then, reads) || slices.ContainsFunc(t.Else, reads)
 }
 
-func reads(o op.Op) bool { return o.Verb().Reads() }
-
-func changes(o op.Op) bool {
-	if t, ok := o.(*op.Txn); ok {
-		return hasOp(t, changes)
-	}
-	return !isAsked(o.Verb())
-}
-
-// keepOrder refuses the waiting transactions if o would overtake them, and the client could tell.
-// A JSON client may rely on the order of its writes. The Go client's parallel calls have none.
-func (c *conn) keepOrder(o op.Op) {
+// keepOrder submits a waiting transaction without its room. A JSON client may rely on the order of
+// its writes, and the next one may release the lock that protects this one. The Go client's
+// parallel calls have no order.
+func (c *conn) keepOrder() {
 	w := c.in.waiting
 	if _, mayReorder := c.codec.(binCodec); w == nil || mayReorder {
 		return
 	}
 
-	if w.change || changes(o) {
-		w.refuse()
-		w.all.Wait()
-		c.in.waiting = nil
-	}
+	w.hurry()
+	w.all.Wait()
+	c.in.waiting = nil
 }
 
 // reserveRoom reports whether a write may be submitted now.
 func (c *conn) reserveRoom(r *request, req *op.Request) bool {
-	if t, ok := req.Op.(*op.Txn); ok && req.Seq == 0 && req.Key == nil && hasOp(t, reads) {
+	if t, ok := req.Op.(*op.Txn); ok && req.Seq == 0 && req.Key == nil && hasRead(t) {
 		r.room = c.s.frontend.Reserve(c.who().Client, handler.TxnBytes(c.s.backend, req.Auth, t))
 	}
 	return r.room.Granted()
@@ -68,40 +57,50 @@ func (c *conn) doWithRoom(r *request, req op.Request) {
 
 	// The room bounds the responses now. With their weight, two requests would stop the reader.
 	c.mu.Lock()
-	c.requests.held += r.msg.bytes - r.bytes
+	weight := r.bytes
+	c.requests.held += r.msg.bytes - weight
 	r.bytes = r.msg.bytes
 	c.mu.Unlock()
 
 	w := c.in.waiting
 	if w == nil {
 		w = new(waitingTxns)
-		w.ctx, w.refuse = context.WithCancel(context.Background())
+		w.ctx, w.hurry = context.WithCancel(context.Background())
 		c.in.waiting = w
 	}
-	w.change = w.change || changes(req.Op)
 
+	room := r.room
 	w.all.Add(1)
 	go func() {
 		defer c.s.backend.Drive()
 		defer w.all.Done()
 
-		if err := r.room.Await(w.ctx, c.s.limits.WriteTimeout); err != nil {
-			r.room.Release()
+		err := room.Await(w.ctx, c.s.limits.WriteTimeout)
+		if err != nil {
+			room.Release()
+		}
+
+		if err != nil && w.ctx.Err() == nil {
 			c.finishWith(r, err)
-		} else if c.restartTimeout(r) {
+		} else if c.endWait(r, weight, err == nil) {
 			c.abandonable(r, c.s.backend.DoLater(&req, r.decided))
 		}
 	}()
 }
 
-// restartTimeout returns false if the connection has ended.
-func (c *conn) restartTimeout(r *request) bool {
+// endWait restarts the timeout of r, and returns false if the connection has ended. Without room, its
+// weight must bound the connection's responses again.
+func (c *conn) endWait(r *request, weight int64, hasRoom bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.requests.isPending(r) {
 		return false
 	}
 
+	if !hasRoom {
+		c.requests.held += weight - r.bytes
+		r.bytes = weight
+	}
 	r.start = c.s.uptime()
 	c.sweep.soon()
 	return true
@@ -117,9 +116,12 @@ func (c *conn) appendDecided(r *request, res *op.Result) *op.Error {
 		c.s.frontend.CatchUp(frontend.AsNodes(size), func() { c.appendReply(r, info, res) })
 	}
 
-	taken, ok := c.s.frontend.Overdraw(c.who().Client, len(c.out.buf)-from)
+	taken, ok := c.s.frontend.Overdraw(c.who().Client, r.room, len(c.out.buf)-from)
 	c.out.taken += taken
-	r.room.Release()
+	if r.room != nil {
+		c.out.rooms = append(c.out.rooms, r.room)
+		r.roomPassed = true
+	}
 	if ok || r.seq != 0 {
 		return res.Err
 	}

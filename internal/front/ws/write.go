@@ -67,7 +67,6 @@ func (c *conn) doLater(r *request, req op.Request) {
 	}
 	c.in.handed, r.audit = true, c.s.guard.Begin(c.who(), &req)
 
-	c.keepOrder(req.Op)
 	if !c.reserveRoom(r, &req) {
 		c.doWithRoom(r, req)
 		return

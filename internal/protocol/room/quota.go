@@ -43,5 +43,5 @@ func bytesFull(nodes, bytes, limit int64) bool {
 	const smallValue = 100
 
 	free, average := limit-bytes, bytes/max(nodes-1, 1)
-	return (limit > 0 && free <= min(smallValue, limit/4)) || (near(bytes, limit) && free < average)
+	return near(bytes, limit) && free < max(average, smallValue)
 }

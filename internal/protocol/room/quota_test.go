@@ -25,7 +25,8 @@ func TestQuotaState(t *testing.T) {
 		{size, 1_000_000, 99_995, Full},
 		{size, 2, 100_001, AboveHard},
 		{op.Quota{HardBytes: 10}, 1, 0, QuotaOK},
-		{op.Quota{HardBytes: 10}, 3, 8, Full},
+		{op.Quota{HardBytes: 10}, 3, 9, Full},
+		{op.Quota{HardBytes: 256}, 2, 200, QuotaOK},
 	} {
 		if got := StateOf(test.quota, test.nodes, test.bytes); got != test.want {
 			t.Errorf("%+v: got %q, want %q", test, got, test.want)
