@@ -10,9 +10,9 @@ import (
 
 // Room is memory for a response, from before it exists until it is sent.
 //
-// A write can't be refused once it
-// has taken effect, so it reserves the expected size before. It waits for that, because a burst of
-// quick readers would otherwise be refused for the time that their writes spend in the log.
+// A write can't be refused once it has taken effect, so it reserves the expected size before. It
+// waits for that, because a burst of quick readers would otherwise be refused for the time that
+// their writes spend in the log.
 //
 // A small response has the Room nil.
 type Room struct {
