@@ -64,6 +64,7 @@ func (e *engine) handle(f frame.Frame) error {
 		e.wakeUp()
 		e.lease.confirmed(f.ID, f.TTL)
 		e.failures = 0
+		e.p.rests.served()
 		e.tellPhase()
 	case *frame.Failed:
 		return e.refused(f)
@@ -104,6 +105,7 @@ func (e *engine) follow(v verdict, r *op.Result) error {
 		return nil
 	}
 	e.failures = 0
+	e.p.rests.served()
 	e.served()
 	if e.open != nil && r != nil && r.Err != nil && r.Err.Code == op.SessionExpired {
 		e.failLocked(sessionOver())

@@ -13,9 +13,6 @@ import (
 // Those of a kind rest together, and keep their order. With a pause for each, the request that has
 // waited longest would try least often, and lose each free place to newer ones.
 
-// rateBackoffCap is short, because the rate goes to those clients of an account that try most often.
-const rateBackoffCap = 400 * time.Millisecond
-
 // rest is the pause of one kind of refused requests.
 type rest struct {
 	active   bool
@@ -24,6 +21,7 @@ type rest struct {
 	share    float64   // of the longest pause; random
 	ended    time.Time // of the previous pause
 	overRate *op.Error // the last refusal, if the rate was its reason
+	wasRate  bool      // the same for the previous pause
 }
 
 func (r *rest) refuse(err *op.Error) {
@@ -47,16 +45,22 @@ func (r *rest) advance(now time.Time, float func() float64, until func(time.Time
 		}
 	}
 
-	longest := backoffCap
-	if r.overRate != nil {
-		longest = rateBackoffCap
-	}
-	end := r.began.Add(backoff(r.refusals, longest, func() float64 { return r.share }))
+	end := r.began.Add(backoff(r.refusals, backoffCap, func() float64 { return r.share }))
 	if now.Before(end) {
 		until(end)
 		return
 	}
-	*r = rest{refusals: r.refusals, ended: now}
+	*r = rest{refusals: r.refusals, ended: now, wasRate: r.overRate != nil}
+}
+
+// served keeps the pauses for a rate short while the member responds to anything else. It isn't
+// overloaded then, and the rate goes to those clients of an account that try most often.
+func (r *rests) served() {
+	for _, r := range []*rest{&r.ordered, &r.free} {
+		if r.overRate != nil || (r.wasRate && !r.active) {
+			r.refusals = min(r.refusals, 1)
+		}
+	}
 }
 
 // rests has the pauses of a connection.
