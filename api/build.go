@@ -77,7 +77,15 @@ func (c *call) endBuild() {
 func (c *call) reserve(n int) error {
 	c.reserved = true
 	c.room = c.s.frontend.Reserve(c.who.Client, n)
-	return c.room.Await(c.r.Context(), c.s.limits.WriteTimeout)
+	if c.room.Granted() {
+		return nil
+	}
+
+	wait := func(c *call) error { return c.room.Await(c.r.Context(), c.s.limits.WriteTimeout) }
+	if c.route.lasts { // the caller is followed already
+		return wait(c)
+	}
+	return c.serveWhileAdmitted(wait)
 }
 
 // countAnswer counts a complete response. The error says why it can't be sent.

@@ -228,8 +228,10 @@ func TestTransactionWithoutRoomHasNoEffect(t *testing.T) {
 		s.say(2, `"op":"txn",`+writeAndRead)
 		s.expect(`"overloaded"`)
 
-		// A waiting transaction doesn't stop the reader, and ends with its connection.
-		s.say(3, `"op":"txn",`+writeAndRead)
+		// Waiting transactions don't stop the reader, and end with their connection.
+		for id := 3; id < 10; id++ {
+			s.say(id, `"op":"txn",`+readLarge)
+		}
 		s.say(10, `"op":"ping"`)
 		s.expect(`"id":10`)
 		s.Close()
@@ -264,6 +266,27 @@ func TestJSONWritesKeepOrderWithoutRoom(t *testing.T) {
 		synctest.Wait()
 		if read := b.s.frontend.Rooms.Usage().Used; unread == 0 || read != 0 {
 			t.Errorf("the response holds %d bytes before it is read and %d afterwards, want some and none", unread, read)
+		}
+	})
+}
+
+func TestRemovedTokenEndsWaitForRoom(t *testing.T) {
+	inBubble(t, Limits{}, func(b *bubble) {
+		b.write(set("/big", largeValue))
+		for _, o := range []op.Op{&op.SetLevel{Level: stateversion.Newest}, &op.SetAccount{Name: "shop"}, addToken("shop", 0)} {
+			b.m.try(o)
+		}
+
+		empty := fillUp(b.s.frontend.Rooms)
+		c := b.send("POST /v1/txn\n" + as("shop") + "\n\n{" + writeAndRead + "}")
+		synctest.Wait()
+		b.m.try(&op.RemoveAccount{Name: "shop"})
+		time.Sleep(2 * time.Second)
+		empty()
+
+		got, node := c.body(), b.ask("/v1/nodes/made").body()
+		if b.s.frontend.Rooms.Usage().Waits != 1 || !strings.HasPrefix(got, "401") || !strings.HasPrefix(node, "404") {
+			t.Errorf("got %.100s, and the node is %.100s; want 401 after a wait, and no node", got, node)
 		}
 	})
 }

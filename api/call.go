@@ -226,7 +226,7 @@ func (c *call) run() (err error) {
 		}
 	}
 	if c.route.lasts {
-		return cmp.Or(c.serveWhileAdmitted(), c.overBudget)
+		return cmp.Or(c.serveWhileAdmitted(c.route.serve), c.overBudget)
 	}
 	return cmp.Or(c.route.serve(c), c.overBudget)
 }

@@ -49,6 +49,10 @@ type Pool struct {
 
 	waiting []*Room // oldest first
 
+	// What clients hold beyond their shares; see overdraft.go. It isn't in used and held.
+	overdrafts map[Client]int64
+	overdrawn  int64
+
 	withheld int64 // the part of Total that only connections get
 	tight    bool  // because the member's memory is short
 }
@@ -154,6 +158,7 @@ func (p *Pool) Move(from, to Client, n int64) {
 }
 
 func (p *Pool) giveLocked(c Client, n int64) {
+	n -= p.repayLocked(c, n)
 	if p.Memory != nil {
 		p.Memory.Give(c, n*p.UnitBytes)
 	}

@@ -35,9 +35,10 @@ func (f *Frontend) Reserve(c Client, n int) *Room {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.grantLocked(r) {
+	p.waiting = append(p.waiting, r)
+	p.wakeLocked()
+	if !r.granted {
 		p.waits++
-		p.waiting = append(p.waiting, r)
 	}
 	return r
 }
@@ -54,11 +55,20 @@ func (p *Pool) grantLocked(r *Room) bool {
 	return true
 }
 
-// wakeLocked grants what fits, the oldest first. A client at its limit doesn't hold up the others.
+// wakeLocked grants rooms in the order of arrival, or small ones would starve a large one. But a
+// client that holds some already doesn't hold up other clients.
 func (p *Pool) wakeLocked() {
-	if len(p.waiting) > 0 {
-		p.waiting = slices.DeleteFunc(p.waiting, p.grantLocked)
+	if len(p.waiting) == 0 {
+		return
 	}
+
+	blocked, all := map[Client]bool{}, false
+	p.waiting = slices.DeleteFunc(p.waiting, func(r *Room) bool {
+		if !all && !blocked[r.client] && !p.grantLocked(r) {
+			blocked[r.client], all = true, p.held[r.client] == 0
+		}
+		return r.granted
+	})
 }
 
 // Granted reports whether the request may go on.
@@ -106,38 +116,13 @@ func (r *Room) Release() {
 	defer p.mu.Unlock()
 	switch {
 	case r.released:
+		return
 	case r.granted:
 		p.giveLocked(r.client, r.bytes)
-		p.wakeLocked()
 	default:
 		p.waiting = slices.DeleteFunc(p.waiting, func(other *Room) bool { return other == r })
 		close(r.over)
 	}
 	r.released = true
-}
-
-// ErrDropped replaces the response to a write that was decided.
-var ErrDropped = &op.Error{
-	Code: op.OutcomeUnknown, Outcome: op.Unknown,
-	Detail: "the request was executed, but this member has no memory for its response (option max-answer-memory)",
-}
-
-// Overdraw is TakeAnswer for a write that was decided. Its response may exceed its Room, because
-// the state may have changed meanwhile. Only such a response can fail, at twice the size of the pool.
-func (f *Frontend) Overdraw(c Client, r *Room, n int) (taken int64, ok bool) {
-	p, cost := f.Answers, f.AnswerCost(n)
-	if cost == 0 {
-		return 0, true
-	}
-
-	expected := r != nil && r.Granted() && n <= 2*r.expected // escapes may double it
-
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !expected && p.used+cost > 2*p.Total {
-		p.full++
-		return 0, false
-	}
-	p.takeLocked(c, cost)
-	return cost, true
+	p.wakeLocked()
 }

@@ -327,9 +327,11 @@ func (c *conn) handle(m *message, f any) bool {
 	if f, ok := f.(*frame.Read); ok && c.readNow(f) {
 		return true // it has passed the memory's gate in appendLarge
 	}
-	switch f.(type) {
-	case *frame.Write, *frame.Bye, *recipeRequest:
-		c.keepOrder()
+	switch f := f.(type) {
+	case *frame.Write:
+		c.keepOrder(f.Op)
+	case *frame.Bye, *recipeRequest:
+		c.keepOrder(nil)
 	}
 
 	memory.Admit()

@@ -5,9 +5,11 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/op/wire"
 )
@@ -16,11 +18,25 @@ import (
 // goroutine, so that pings pass it. One with a sequence number or a key doesn't wait:
 // it may have taken effect before, and the limit session_results bounds its response.
 
-// waitingTxns has such transactions of one connection. Only the reader uses it.
+// waitingTxns has such transactions of one connection.
 type waitingTxns struct {
-	ctx   context.Context
-	hurry context.CancelFunc
-	all   sync.WaitGroup
+	ctx     context.Context
+	hurry   context.CancelFunc
+	all     sync.WaitGroup
+	change  bool // one of them changes something; on a JSON connection, it is then the only one
+	hurried atomic.Int32
+}
+
+// maxHurried is how many go ahead without room. The others only read, and are refused like reads.
+const maxHurried = 8
+
+var errNoRoom = op.Errorf(op.Overloaded, "this member has no room for the response (option max-answer-memory)")
+
+func changes(o op.Op) bool {
+	if t, ok := o.(*op.Txn); ok {
+		return slices.ContainsFunc(t.Then, changes) || slices.ContainsFunc(t.Else, changes)
+	}
+	return !isAsked(o.Verb())
 }
 
 func hasRead(t *op.Txn) bool {
@@ -30,10 +46,13 @@ func hasRead(t *op.Txn) bool {
 
 // keepOrder submits a waiting transaction without its room. A JSON client may rely on the order of
 // its writes, and the next one may release the lock that protects this one. The Go client's
-// parallel calls have no order.
-func (c *conn) keepOrder() {
+// parallel calls have no order. next is nil for a recipe's request or a bye.
+func (c *conn) keepOrder(next op.Op) {
 	w := c.in.waiting
 	if _, mayReorder := c.codec.(binCodec); w == nil || mayReorder {
+		return
+	}
+	if next != nil && !w.change && !changes(next) {
 		return
 	}
 
@@ -68,6 +87,7 @@ func (c *conn) doWithRoom(r *request, req op.Request) {
 		w.ctx, w.hurry = context.WithCancel(context.Background())
 		c.in.waiting = w
 	}
+	w.change = w.change || changes(req.Op)
 
 	room := r.room
 	w.all.Add(1)
@@ -80,9 +100,12 @@ func (c *conn) doWithRoom(r *request, req op.Request) {
 			room.Release()
 		}
 
-		if err != nil && w.ctx.Err() == nil {
+		switch {
+		case err != nil && w.ctx.Err() == nil:
 			c.finishWith(r, err)
-		} else if c.endWait(r, weight, err == nil) {
+		case err != nil && w.hurried.Add(1) > maxHurried:
+			c.finishWith(r, errNoRoom)
+		case c.endWait(r, weight, err == nil):
 			c.abandonable(r, c.s.backend.DoLater(&req, r.decided))
 		}
 	}()
@@ -127,6 +150,10 @@ func (c *conn) appendDecided(r *request, res *op.Result) *op.Error {
 	}
 
 	c.out.buf = bytes.Clone(c.out.buf[:from]) // frees the large buffer
-	c.appendReply(r, info, &op.Result{Zxid: res.Zxid, Err: frontend.ErrDropped})
-	return frontend.ErrDropped
+	err := frontend.ErrDropped
+	if w, ok := r.frame.(*frame.Write); ok && !changes(w.Op) {
+		err = errNoRoom
+	}
+	c.appendReply(r, info, &op.Result{Zxid: res.Zxid, Err: err})
+	return err
 }
