@@ -228,10 +228,8 @@ func TestTransactionWithoutRoomHasNoEffect(t *testing.T) {
 		s.say(2, `"op":"txn",`+writeAndRead)
 		s.expect(`"overloaded"`)
 
-		// Waiting transactions don't stop the reader, and end with their connection.
-		for id := 3; id < 10; id++ {
-			s.say(id, `"op":"txn",`+readLarge)
-		}
+		// A waiting transaction doesn't stop the reader, and ends with its connection.
+		s.say(3, `"op":"txn",`+writeAndRead)
 		s.say(10, `"op":"ping"`)
 		s.expect(`"id":10`)
 		s.Close()
@@ -267,6 +265,28 @@ func TestJSONWritesKeepOrderWithoutRoom(t *testing.T) {
 		if read := b.s.frontend.Rooms.Usage().Used; unread == 0 || read != 0 {
 			t.Errorf("the response holds %d bytes before it is read and %d afterwards, want some and none", unread, read)
 		}
+	})
+}
+
+// A pipeline is served although others keep all room, and queues for one room at a time.
+func TestPipelineGoesOnWithoutRoom(t *testing.T) {
+	inBubble(t, Limits{}, func(b *bubble) {
+		b.write(set("/big", largeValue))
+		s := b.burstSocket()
+		defer s.Close()
+
+		fillUp(b.s.frontend.Rooms)
+		go func() {
+			for id := range 20 {
+				s.WriteMessage(websocket.TextMessage, fmt.Appendf(nil, `{"id":%d,"op":"txn",%s}`, 2+id, readLarge))
+			}
+			s.WriteMessage(websocket.TextMessage, []byte(`{"id":30,"op":"create","path":"/last"}`))
+		}()
+
+		for range 20 {
+			s.expect(largeValue)
+		}
+		s.expect("/last")
 	})
 }
 
@@ -349,18 +369,14 @@ func TestBinaryWritePassesWaitingTransaction(t *testing.T) {
 	b.plain()
 
 	empty := fillUp(f.s.frontend.Rooms)
-	for id := range uint64(3) {
-		b.send(&frame.Write{ID: 1 + id, Op: &op.Txn{Then: []op.Op{&op.Get{Path: "/big"}}}})
-	}
+	b.send(&frame.Write{ID: 1, Op: &op.Txn{Then: []op.Op{&op.Get{Path: "/big"}}}})
 	b.send(&frame.Write{ID: 4, Op: set("/a", "")})
 	if r := next[*frame.Reply](b); r.ID != 4 || r.Result.Err != nil {
 		t.Fatalf("the first response is to %d with %v, want the small write's", r.ID, r.Result.Err)
 	}
 
 	empty()
-	for range 3 {
-		if res := next[*frame.Reply](b).Result; res.Err != nil || len(res.Results[0].Data) != len(largeValue) {
-			t.Errorf("with room, a transaction got %v, want the value", res.Err)
-		}
+	if res := next[*frame.Reply](b).Result; res.Err != nil || len(res.Results[0].Data) != len(largeValue) {
+		t.Errorf("with room, a transaction got %v, want the value", res.Err)
 	}
 }

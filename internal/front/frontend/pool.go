@@ -332,7 +332,7 @@ type Usage struct {
 func (p *Pool) Usage() Usage {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	u := Usage{Total: p.sizeLocked(), Used: p.used, Over: p.over, Full: p.full, Waits: p.waits}
+	u := Usage{Total: p.sizeLocked(), Used: p.used + p.overdrawn, Over: p.over, Full: p.full, Waits: p.waits}
 	for c, held := range p.held {
 		if held > u.Largest {
 			u.Largest, u.Holder = held, c

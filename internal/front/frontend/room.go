@@ -22,7 +22,9 @@ type Room struct {
 	bytes    int64         // in the pool; less for a huge response, which would never fit
 	over     chan struct{} // closed when it is granted, or released before that
 
-	granted, released bool // guarded by the pool's lock
+	// The pool's lock guards these.
+	granted, released bool
+	skipped           int
 }
 
 // Reserve asks for room for a response of n bytes, and doesn't block. The caller must call Release.
@@ -55,8 +57,10 @@ func (p *Pool) grantLocked(r *Room) bool {
 	return true
 }
 
-// wakeLocked grants rooms in the order of arrival, or small ones would starve a large one. But a
-// client that holds some already doesn't hold up other clients.
+const maxSkips = 200
+
+// wakeLocked grants the rooms of a client in the order of arrival, or small ones would starve a
+// large one. A room holds up other clients only after maxSkips, and if its own client has none.
 func (p *Pool) wakeLocked() {
 	if len(p.waiting) == 0 {
 		return
@@ -65,7 +69,8 @@ func (p *Pool) wakeLocked() {
 	blocked, all := map[Client]bool{}, false
 	p.waiting = slices.DeleteFunc(p.waiting, func(r *Room) bool {
 		if !all && !blocked[r.client] && !p.grantLocked(r) {
-			blocked[r.client], all = true, p.held[r.client] == 0
+			r.skipped++
+			blocked[r.client], all = true, p.held[r.client] == 0 && r.skipped > maxSkips
 		}
 		return r.granted
 	})

@@ -27,8 +27,9 @@ type input struct {
 	busy      bool // the last message came soon after the one before
 	handed    bool // the member may have requests that need to be driven
 
-	waiting *waitingTxns // nil until a transaction has to wait
-	ending  bool         // the connection is ending; updated after each message
+	waiting    *waitingTxn   // nil until a transaction has to wait
+	hasteUntil time.Duration // see endWaiting
+	ending     bool          // the connection is ending; updated after each message
 
 	limited bool // there is a deadline for reading; guarded by conn.mu, because the sweep sets it
 }
@@ -327,11 +328,9 @@ func (c *conn) handle(m *message, f any) bool {
 	if f, ok := f.(*frame.Read); ok && c.readNow(f) {
 		return true // it has passed the memory's gate in appendLarge
 	}
-	switch f := f.(type) {
-	case *frame.Write:
-		c.keepOrder(f.Op)
-	case *frame.Bye, *recipeRequest:
-		c.keepOrder(nil)
+	switch f.(type) {
+	case *frame.Write, *frame.Bye, *recipeRequest:
+		c.keepOrder()
 	}
 
 	memory.Admit()

@@ -4,8 +4,7 @@ import (
 	"bytes"
 	"context"
 	"slices"
-	"sync"
-	"sync/atomic"
+	"time"
 
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/handler"
@@ -17,18 +16,22 @@ import (
 // A transaction that reads much waits for a frontend.Room before it is submitted. It does so in a
 // goroutine, so that pings pass it. One with a sequence number or a key doesn't wait:
 // it may have taken effect before, and the limit session_results bounds its response.
+//
+// A connection has at most one that waits. Otherwise a pipeline would queue ahead of all other
+// connections of its client, and fill the connection's requests, so that its pings stay unread.
 
-// waitingTxns has such transactions of one connection.
-type waitingTxns struct {
-	ctx     context.Context
-	hurry   context.CancelFunc
-	all     sync.WaitGroup
-	change  bool // one of them changes something; on a JSON connection, it is then the only one
-	hurried atomic.Int32
+type waitingTxn struct {
+	hurry context.CancelFunc // lets it go ahead without room
+	over  bool               // it is submitted or refused; conn.mu guards this
 }
 
-// maxHurried is how many go ahead without room. The others only read, and are refused like reads.
-const maxHurried = 8
+const (
+	// pipelinePatience is how long the reader stops for the room of the previous transaction.
+	pipelinePatience = time.Second
+
+	// hasteTime is how long it doesn't stop again if that was in vain.
+	hasteTime = 10 * time.Second
+)
 
 var errNoRoom = op.Errorf(op.Overloaded, "this member has no room for the response (option max-answer-memory)")
 
@@ -44,26 +47,44 @@ func hasRead(t *op.Txn) bool {
 	return slices.ContainsFunc(t.Then, reads) || slices.ContainsFunc(t.Else, reads)
 }
 
-// keepOrder submits a waiting transaction without its room. A JSON client may rely on the order of
-// its writes, and the next one may release the lock that protects this one. The Go client's
-// parallel calls have no order. next is nil for a recipe's request or a bye.
-func (c *conn) keepOrder(next op.Op) {
-	w := c.in.waiting
-	if _, mayReorder := c.codec.(binCodec); w == nil || mayReorder {
-		return
+// keepOrder precedes each request that writes. A JSON client may rely on the order of its writes,
+// and the next one may release the lock that protects the waiting one. The Go client's parallel
+// calls have no order.
+func (c *conn) keepOrder() {
+	if _, mayReorder := c.codec.(binCodec); !mayReorder {
+		c.endWaiting()
 	}
-	if next != nil && !w.change && !changes(next) {
-		return
-	}
-
-	w.hurry()
-	w.all.Wait()
-	c.in.waiting = nil
 }
 
-// reserveRoom reports whether a write may be submitted now.
+// endWaiting returns when no transaction waits any more. Only the reader calls it. With a session,
+// it doesn't wait for room, because a keep-alive may be behind a long pipeline.
+func (c *conn) endWaiting() {
+	w := c.in.waiting
+	if w == nil {
+		return
+	}
+	c.in.waiting = nil
+
+	if c.session.ID() != 0 || c.s.uptime() < c.in.hasteUntil {
+		w.hurry()
+	}
+	timer := time.AfterFunc(pipelinePatience, w.hurry)
+
+	c.mu.Lock()
+	c.awaitRoom(func() bool { return !w.over })
+	c.mu.Unlock()
+
+	if !timer.Stop() {
+		c.in.hasteUntil = c.s.uptime() + hasteTime
+	}
+}
+
+// reserveRoom reports whether a write may be submitted now. A message that is large enough to stop
+// the reader doesn't wait.
 func (c *conn) reserveRoom(r *request, req *op.Request) bool {
-	if t, ok := req.Op.(*op.Txn); ok && req.Seq == 0 && req.Key == nil && hasRead(t) {
+	t, ok := req.Op.(*op.Txn)
+	stored := req.Seq != 0 || req.Key != nil
+	if ok && !stored && hasRead(t) && r.bytes < maxHeldBytes {
 		r.room = c.s.frontend.Reserve(c.who().Client, handler.TxnBytes(c.s.backend, req.Auth, t))
 	}
 	return r.room.Granted()
@@ -73,57 +94,42 @@ func (c *conn) reserveRoom(r *request, req *op.Request) bool {
 func (c *conn) doWithRoom(r *request, req op.Request) {
 	req.Op = op.DecodeOp(wire.NewReader(op.AppendOp(nil, req.Op))) // it may outlive its message
 	r.submit = nil                                                 // so that r isn't reused
-
-	// The room bounds the responses now. With their weight, two requests would stop the reader.
-	c.mu.Lock()
-	weight := r.bytes
-	c.requests.held += r.msg.bytes - weight
-	r.bytes = r.msg.bytes
-	c.mu.Unlock()
-
-	w := c.in.waiting
-	if w == nil {
-		w = new(waitingTxns)
-		w.ctx, w.hurry = context.WithCancel(context.Background())
-		c.in.waiting = w
-	}
-	w.change = w.change || changes(req.Op)
-
 	room := r.room
-	w.all.Add(1)
+	c.endWaiting()
+
+	hurried, hurry := context.WithCancel(context.Background())
+	w := &waitingTxn{hurry: hurry}
+	c.in.waiting = w
+
 	go func() {
 		defer c.s.backend.Drive()
-		defer w.all.Done()
 
-		err := room.Await(w.ctx, c.s.limits.WriteTimeout)
+		err := room.Await(hurried, c.s.limits.WriteTimeout)
 		if err != nil {
 			room.Release()
 		}
 
-		switch {
-		case err != nil && w.ctx.Err() == nil:
+		if err != nil && hurried.Err() == nil {
 			c.finishWith(r, err)
-		case err != nil && w.hurried.Add(1) > maxHurried:
-			c.finishWith(r, errNoRoom)
-		case c.endWait(r, weight, err == nil):
+		} else if c.restartTimeout(r) {
 			c.abandonable(r, c.s.backend.DoLater(&req, r.decided))
 		}
+
+		c.mu.Lock()
+		w.over = true
+		c.room.Broadcast()
+		c.mu.Unlock()
 	}()
 }
 
-// endWait restarts the timeout of r, and returns false if the connection has ended. Without room, its
-// weight must bound the connection's responses again.
-func (c *conn) endWait(r *request, weight int64, hasRoom bool) bool {
+// restartTimeout returns false if the connection has ended.
+func (c *conn) restartTimeout(r *request) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.requests.isPending(r) {
 		return false
 	}
 
-	if !hasRoom {
-		c.requests.held += weight - r.bytes
-		r.bytes = weight
-	}
 	r.start = c.s.uptime()
 	c.sweep.soon()
 	return true
