@@ -280,13 +280,29 @@ func TestPipelineGoesOnWithoutRoom(t *testing.T) {
 			for id := range 20 {
 				s.WriteMessage(websocket.TextMessage, fmt.Appendf(nil, `{"id":%d,"op":"txn",%s}`, 2+id, readLarge))
 			}
-			s.WriteMessage(websocket.TextMessage, []byte(`{"id":30,"op":"create","path":"/last"}`))
 		}()
 
 		for range 20 {
 			s.expect(largeValue)
 		}
-		s.expect("/last")
+	})
+}
+
+func TestStopSkipsNoWaitingTransaction(t *testing.T) {
+	inBubble(t, Limits{}, func(b *bubble) {
+		b.write(set("/big", largeValue))
+		s := b.burstSocket()
+		defer s.Close()
+
+		fillUp(b.s.frontend.Rooms)
+		s.say(2, `"op":"txn",`+writeAndRead)
+		s.say(3, `"op":"create","path":"/made/later"`)
+		b.s.frontend.StartDraining()
+		synctest.Wait()
+
+		if err := b.m.try(&op.Get{Path: "/made/later"}).Err; err != nil {
+			t.Errorf("got %v, want both writes in their order", err)
+		}
 	})
 }
 

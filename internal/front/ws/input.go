@@ -27,9 +27,9 @@ type input struct {
 	busy      bool // the last message came soon after the one before
 	handed    bool // the member may have requests that need to be driven
 
-	waiting    *waitingTxn   // nil until a transaction has to wait
-	hasteUntil time.Duration // see endWaiting
-	ending     bool          // the connection is ending; updated after each message
+	waiting *waitingTxn // nil until a transaction has to wait
+	stops   stops
+	ending  bool // the connection is ending; updated after each message
 
 	limited bool // there is a deadline for reading; guarded by conn.mu, because the sweep sets it
 }

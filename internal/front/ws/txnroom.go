@@ -25,13 +25,22 @@ type waitingTxn struct {
 	over  bool               // it is submitted or refused; conn.mu guards this
 }
 
+// The reader stops for the room of a previous transaction, which spreads a burst. All requests
+// behind it wait too, so the stops add up to at most maxStopped in each stopPeriod.
 const (
-	// pipelinePatience is how long the reader stops for the room of the previous transaction.
-	pipelinePatience = time.Second
-
-	// hasteTime is how long it doesn't stop again if that was in vain.
-	hasteTime = 10 * time.Second
+	maxStopped = 2 * time.Second
+	stopPeriod = 10 * time.Second
 )
+
+// stops has the reader's stops in the period that began at since.
+type stops struct{ since, sum time.Duration }
+
+func (s *stops) left(now time.Duration) time.Duration {
+	if now-s.since > stopPeriod || s.sum == 0 {
+		*s = stops{since: now}
+	}
+	return maxStopped - s.sum
+}
 
 var errNoRoom = op.Errorf(op.Overloaded, "this member has no room for the response (option max-answer-memory)")
 
@@ -65,18 +74,16 @@ func (c *conn) endWaiting() {
 	}
 	c.in.waiting = nil
 
-	if c.session.ID() != 0 || c.s.uptime() < c.in.hasteUntil {
+	if c.session.ID() != 0 {
 		w.hurry()
 	}
-	timer := time.AfterFunc(pipelinePatience, w.hurry)
+	began := c.s.uptime()
+	defer time.AfterFunc(c.in.stops.left(began), w.hurry).Stop()
 
 	c.mu.Lock()
 	c.awaitRoom(func() bool { return !w.over })
 	c.mu.Unlock()
-
-	if !timer.Stop() {
-		c.in.hasteUntil = c.s.uptime() + hasteTime
-	}
+	c.in.stops.sum += c.s.uptime() - began
 }
 
 // reserveRoom reports whether a write may be submitted now. A message that is large enough to stop
@@ -100,6 +107,9 @@ func (c *conn) doWithRoom(r *request, req op.Request) {
 	hurried, hurry := context.WithCancel(context.Background())
 	w := &waitingTxn{hurry: hurry}
 	c.in.waiting = w
+	if c.in.stops.left(c.s.uptime()) <= 0 { // the last of a pipeline has no successor that hurries it
+		hurry()
+	}
 
 	go func() {
 		defer c.s.backend.Drive()
@@ -109,7 +119,8 @@ func (c *conn) doWithRoom(r *request, req op.Request) {
 			room.Release()
 		}
 
-		if err != nil && hurried.Err() == nil {
+		// A stopping member still executes the writes that it has read, so it mustn't skip this one.
+		if err != nil && hurried.Err() == nil && !c.s.frontend.IsDraining() {
 			c.finishWith(r, err)
 		} else if c.restartTimeout(r) {
 			c.abandonable(r, c.s.backend.DoLater(&req, r.decided))
