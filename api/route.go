@@ -74,7 +74,7 @@ func unthrottled(rt route) route {
 	return rt
 }
 
-// releasing marks a route that ends a grant. It is vital, and the rate counts only its failures.
+// releasing marks a route that ends a grant. It is vital, and passes the rate; see slowFailure.
 func releasing(rt route) route {
 	rt.releases = true
 	return unthrottled(rt)
