@@ -2,9 +2,9 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -77,23 +77,47 @@ func TestWebSocketDocsBrowser(t *testing.T) {
 	if !hasWebSocket(node) {
 		t.Skip("this version of node has no WebSocket, so the script of docs/websocket.md is not run")
 	}
-	f := newFixture(t)
 	example, err := os.ReadFile("../docs/examples/websocket.js")
 	if err != nil {
 		t.Fatal(err)
 	}
-	script := strings.ReplaceAll(string(example), "localhost:7070", f.addr)
-	file := filepath.Join(t.TempDir(), "page.js")
-	if err := os.WriteFile(file, []byte(script), 0o600); err != nil {
-		t.Fatal(err)
+
+	f := newFixture(t)
+	f.must("PUT", "/v1/cluster/limits", `{"session_min":"1h"}`) // no expiry hides a missing release
+	run := func(fault, want string) {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+
+		script := strings.ReplaceAll(fmt.Sprintf(beforeWrite, fault)+string(example), "localhost:7070", f.addr)
+		out, err := exec.CommandContext(ctx, node, "--no-warnings", "--experimental-websocket", "-e", script).CombinedOutput()
+		if err != nil || !pattern(want).MatchString(strings.TrimSpace(string(out))) {
+			t.Fatalf("with the fault %q: %v\n got %s\nwant %s", fault, err, out, want)
+		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	out, err := exec.CommandContext(ctx, node, "--no-warnings", "--experimental-websocket", file).CombinedOutput()
-	if want := blocksOf(t, "text")[0]; err != nil || !pattern(want).MatchString(strings.TrimSpace(string(out))) {
-		t.Errorf("%v\n got %s\nwant %s", err, out, want)
+
+	run(`await fetch("http://localhost:7070/v1/locks/editor?force", { method: "DELETE" })`, "…failed: stale_token…")
+	if code := f.send("GET", "/v1/nodes/draft", "").code(); code != "no_node" {
+		t.Errorf("reading the draft after a write without the lock: code %q, want no_node", code)
 	}
+
+	// Each run needs the lock, so it shows that the one before has released it.
+	run(`text = text.replace("/draft", "/no/parent")`, "failed: no_node…")
+	for range 2 {
+		run("", blocksOf(t, "text")[0])
+	}
+	run("return this.close()", "…failed: outcome_unknown…")
 }
+
+// beforeWrite is a script that runs a statement just before a page sends its write.
+const beforeWrite = `{
+  const send = WebSocket.prototype.send;
+  WebSocket.prototype.send = async function (text) {
+    if (text.includes('"create"')) { %s }
+    send.call(this, text);
+  };
+}
+`
 
 // hasWebSocket reports whether this version of node has WebSocket.
 func hasWebSocket(node string) bool {
