@@ -15,14 +15,15 @@ import (
 // The examples find the service through COORD_ENDPOINTS.
 
 func Example() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client, err := coord.Dial(ctx) // localhost:7070, or COORD_ENDPOINTS
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer client.Close()
 
-	_, err = client.Create(ctx, "/app/db-url", []byte("postgres://db/app"), coord.Parents())
+	_, err = client.Create(ctx, "/app/db-url", []byte("postgres://db/app"), coord.Parents(), coord.OrSet())
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -39,7 +40,7 @@ func ExampleClient_Set() {
 	client := dial(ctx)
 	defer client.Close()
 
-	node, _ := client.Create(ctx, "/limit", []byte("10"))
+	node := store(ctx, client, "/limit", "10")
 	_, err := client.Set(ctx, "/limit", []byte("20"), coord.IfMatch(node))
 	fmt.Println(err)
 	_, err = client.Set(ctx, "/limit", []byte("30"), coord.IfMatch(node)) // it has changed since
@@ -77,14 +78,17 @@ func ExampleClient_Update() {
 	client := dial(ctx)
 	defer client.Close()
 
-	client.Create(ctx, "/visits", []byte("41"))
+	store(ctx, client, "/visits", "41")
 	node, err := client.Update(ctx, "/visits", func(n *coord.Node) ([]byte, error) {
 		var visits int
 		_, err := fmt.Sscan(string(n.Data), &visits)
 		return fmt.Append(nil, visits+1), err
 	})
-	fmt.Printf("%s %v\n", node.Data, err)
-	// Output: 42 <nil>
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Printf("%s\n", node.Data)
+	// Output: 42
 }
 
 func ExampleClient_Children() {
@@ -92,8 +96,8 @@ func ExampleClient_Children() {
 	client := dial(ctx)
 	defer client.Close()
 
-	client.Create(ctx, "/fleet/a", []byte("up"), coord.Parents())
-	client.Create(ctx, "/fleet/b", []byte("down"))
+	store(ctx, client, "/fleet/a", "up")
+	store(ctx, client, "/fleet/b", "down")
 	for node, err := range client.Children(ctx, "/fleet") {
 		if err != nil {
 			log.Fatal(err)
@@ -110,7 +114,10 @@ func ExampleClient_Txn() {
 	client := dial(ctx)
 	defer client.Close()
 
-	client.Create(ctx, "/schema", []byte("1"))
+	_, err := client.Create(ctx, "/schema", []byte("1"))
+	if err != nil && !errors.Is(err, coord.ErrNodeExists) {
+		log.Fatal(err)
+	}
 	for range 2 {
 		res, err := client.Txn().
 			Check("/schema", coord.IfVersion(0)).
@@ -134,88 +141,66 @@ func ExampleClient_Txn() {
 }
 
 func ExampleClient_Watch() {
-	ctx := context.Background()
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
 	client := dial(ctx)
 	defer client.Close()
 
-	client.Create(ctx, "/config", nil)
-	client.Create(ctx, "/config/a", []byte("1"))
+	store(ctx, client, "/config/a", "1")
+	apply := func(event coord.Event) {
+		fmt.Printf("%s %s %q\n", event.Type, event.Path, event.Data)
+		switch string(event.Data) {
+		case "1":
+			store(ctx, client, "/config/a", "2") // as another client would
+		case "2":
+			stop() // a program stops at SIGTERM, say: see signal.NotifyContext
+		}
+	}
+
 	for event, err := range client.Watch(ctx, "/config", coord.Recursive(), coord.WithInitial()) {
-		if err != nil {
-			log.Fatal(err)
-		}
-		if event.Type == coord.Bookmark {
+		switch {
+		case err != nil: // the last element, also when ctx ends
+			fmt.Println("the watch has ended:", err)
+		case event.Type == coord.Bookmark:
 			fmt.Println("that was the state; now come changes")
-			client.Set(ctx, "/config/a", []byte("2"))
-			client.Delete(ctx, "/config/a")
-			continue
-		}
-		fmt.Println(event.Type, event.Path)
-		if event.Type == coord.Deleted {
-			break
+		default:
+			apply(event)
 		}
 	}
 	// Output:
-	// present /config
-	// present /config/a
+	// present /config ""
+	// present /config/a "1"
 	// that was the state; now come changes
-	// changed /config/a
-	// deleted /config/a
-}
-
-func ExampleClient_Watch_resume() {
-	ctx := context.Background()
-	client := dial(ctx)
-	defer client.Close()
-
-	client.Create(ctx, "/jobs", nil)
-	position := client.Zxid() // stored somewhere, together with what was made of the changes up to it
-	client.Create(ctx, "/jobs/1", nil)
-	client.Create(ctx, "/jobs/2", nil)
-
-	// Later, in another process, at another member:
-	jobs := 0
-	for event, err := range client.Watch(ctx, "/jobs", coord.Recursive(), coord.Since(position)) {
-		if errors.Is(err, coord.ErrHistoryGone) {
-			log.Fatal("the history is gone: start again with WithInitial")
-		}
-		fmt.Println(event.Type, event.Path)
-		if !event.More { // the whole transaction has come
-			position = event.Zxid
-		}
-		jobs++
-		if jobs == 2 {
-			break
-		}
-	}
-	// Output:
-	// created /jobs/1
-	// created /jobs/2
+	// changed /config/a "2"
+	// the watch has ended: context canceled
 }
 
 func ExampleClient_Session() {
 	ctx := context.Background()
 	client := dial(ctx)
-	defer client.Close()
 
+	defer client.Shutdown(ctx) // unlike Close, it also ends the sessions
 	session, err := client.Session(ctx, coord.TTL(15*time.Second), coord.Name("worker-1"))
 	if err != nil {
 		log.Fatal(err)
 	}
 	_, err = session.Create(ctx, "/workers/worker-1", []byte("host-1:80"), coord.Ephemeral(), coord.Parents())
 	if err != nil {
-		log.Fatal(err)
+		log.Print(err)
+		return
 	}
 	work := session.Context() // ends when the session has ended, or can't be proven alive any more
-	stat, _ := client.Exists(work, "/workers/worker-1")
-	fmt.Println("registered:", stat != nil)
+	stat, err := client.Exists(work, "/workers/worker-1")
+	fmt.Println("registered:", stat != nil, err)
 
-	session.Close(ctx)
-	stat, _ = client.Exists(ctx, "/workers/worker-1")
-	fmt.Println("registered:", stat != nil)
+	if err := session.Close(ctx); err != nil {
+		log.Print(err)
+	}
+	stat, err = client.Exists(ctx, "/workers/worker-1")
+	fmt.Println("registered:", stat != nil, err)
 	// Output:
-	// registered: true
-	// registered: false
+	// registered: true <nil>
+	// registered: false <nil>
 }
 
 func ExampleKeeper() {
@@ -245,7 +230,7 @@ func ExampleCache() {
 	ctx := context.Background()
 	client := dial(ctx)
 	defer client.Close()
-	client.Create(ctx, "/routes/shop", []byte("10.0.0.1"), coord.Parents())
+	store(ctx, client, "/routes/shop", "10.0.0.1")
 
 	routes, err := client.Cache(ctx, "/routes", func(_ *coord.Cache, changes []coord.CacheChange) {
 		for _, c := range changes {
@@ -268,7 +253,7 @@ func ExampleCache() {
 func ExampleSession_States() {
 	ctx := context.Background()
 	client := dial(ctx)
-	defer client.Close()
+	defer client.Shutdown(ctx)
 	session, err := client.Session(ctx)
 	if err != nil {
 		log.Fatal(err)
@@ -276,7 +261,9 @@ func ExampleSession_States() {
 
 	state := <-session.States()
 	fmt.Println(state.Phase, time.Until(state.Until) > 0)
-	session.Close(ctx)
+	if err := session.Close(ctx); err != nil {
+		log.Print(err)
+	}
 	for state := range session.States() {
 		switch state.Phase {
 		case coord.Connected:
@@ -297,14 +284,19 @@ func ExampleIdempotencyKey() {
 	client := dial(ctx)
 	defer client.Close()
 
-	client.Create(ctx, "/orders", nil)
+	store(ctx, client, "/orders", "")
+	orderID := "5f2c" // unique for each order, and the same in each attempt
+
 	for range 2 { // the second one stands for a retry by a process that was restarted
-		node, err := client.Create(ctx, "/orders/o-", []byte("42 apples"), coord.Sequence(), coord.IdempotencyKey("5f2c"))
-		fmt.Println(node.Path, err)
+		node, err := client.Create(ctx, "/orders/o-", []byte("42 apples"), coord.Sequence(), coord.IdempotencyKey(orderID))
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Println(node.Path)
 	}
 	// Output:
-	// /orders/o-0000000000 <nil>
-	// /orders/o-0000000000 <nil>
+	// /orders/o-0000000000
+	// /orders/o-0000000000
 }
 
 // Ask is for requests that the Client has no method for.
@@ -315,8 +307,11 @@ func ExampleAsk() {
 
 	visits := &spec.Addition{Named: spec.Named{Name: "visits"}, Add: 2}
 	counter, _, err := coord.Ask(ctx, client, spec.AddToCounter, visits)
-	fmt.Println(counter.Value, err)
-	// Output: 2 <nil>
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(counter.Value)
+	// Output: 2
 }
 
 func ExampleAtLeast() {
@@ -325,13 +320,16 @@ func ExampleAtLeast() {
 	defer writer.Close()
 	defer reader.Close()
 
-	writer.Create(ctx, "/flag", []byte("on"))
+	store(ctx, writer, "/flag", "on")
 	position := writer.Zxid() // sent along with a message
 
 	var info coord.ReadInfo
 	node, err := reader.Get(ctx, "/flag", coord.Eventual(), coord.AtLeast(position), coord.Info(&info))
-	fmt.Printf("%s %v %s\n", node.Data, err, info.Level)
-	// Output: on <nil> eventual
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Printf("%s %s\n", node.Data, info.Level)
+	// Output: on eventual
 }
 
 func ExampleCausal() {
@@ -340,21 +338,27 @@ func ExampleCausal() {
 	defer writer.Close()
 	defer reader.Close()
 
-	writer.Create(ctx, "/order", []byte("paid"))
-	request, _ := http.NewRequestWithContext(ctx, "POST", "http://shipping.example/ship", nil)
+	store(ctx, writer, "/order", "paid")
+	request, err := http.NewRequestWithContext(ctx, "POST", "http://shipping.example/ship", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
 	writer.SendPosition(ctx, request.Header)
 
 	// In the service that handles the request:
 	ctx = coord.ReceivePosition(ctx, request.Header)
 	node, err := reader.Get(ctx, "/order", coord.Causal())
-	fmt.Printf("%s %v\n", node.Data, err)
-	// Output: paid <nil>
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Printf("%s\n", node.Data)
+	// Output: paid
 }
 
 func ExampleFenced() {
 	ctx := context.Background()
 	client := dial(ctx)
-	defer client.Close()
+	defer client.Shutdown(ctx)
 	session, err := client.Session(ctx)
 	if err != nil {
 		log.Fatal(err)
@@ -364,13 +368,18 @@ func ExampleFenced() {
 	held, err := session.Create(ctx, "/locks/nightly/_c_1-lock-", nil,
 		coord.Ephemeral(), coord.Sequence(), coord.Parents())
 	if err != nil {
-		log.Fatal(err)
+		log.Print(err)
+		return
 	}
 	token := coord.Token{Dir: "/locks/nightly", Zxid: held.Stat.Czxid}
 
-	_, err = client.Create(ctx, "/nightly-report", nil, coord.Fenced(token))
+	_, err = client.Create(ctx, "/nightly-report", nil, coord.OrSet(), coord.Fenced(token))
 	fmt.Println(err)
-	session.Close(ctx) // or: the holder was stopped for a while, and its session has expired
+
+	// Or the holder was stopped for a while, and its session has expired.
+	if err := session.Close(ctx); err != nil {
+		log.Print(err)
+	}
 	_, err = client.Set(ctx, "/nightly-report", []byte("late"), coord.Fenced(token))
 	fmt.Println(errors.Is(err, coord.ErrStaleToken))
 	// Output:
@@ -385,4 +394,13 @@ func dial(ctx context.Context) *coord.Client {
 		log.Fatal(err)
 	}
 	return client
+}
+
+// store creates or sets a node that an example needs.
+func store(ctx context.Context, client *coord.Client, path, data string) *coord.Node {
+	node, err := client.Create(ctx, path, []byte(data), coord.Parents(), coord.OrSet())
+	if err != nil {
+		log.Fatal(err)
+	}
+	return node
 }

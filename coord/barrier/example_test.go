@@ -20,19 +20,23 @@ func ExampleLatch() {
 	}
 	defer client.Close()
 
+	// A latch stays open, so give each round its own name.
 	loaded := barrier.NewLatch(client, "shards-loaded")
 	if err := loaded.Set(ctx, 2); err != nil { // all participants may call Set
 		log.Fatal(err)
 	}
 	for _, shard := range []string{"shard-1", "shard-1", "shard-2"} { // shard-1 counts twice, for example after a restart
 		left, err := loaded.CountDown(ctx, shard)
-		fmt.Println(shard, left, err)
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Println(shard, left)
 	}
 	fmt.Println(loaded.Wait(ctx))
 	// Output:
-	// shard-1 1 <nil>
-	// shard-1 1 <nil>
-	// shard-2 0 <nil>
+	// shard-1 1
+	// shard-1 1
+	// shard-2 0
 	// <nil>
 }
 
@@ -57,7 +61,7 @@ func ExampleDouble_Do() {
 				return nil
 			})
 			if err != nil {
-				log.Fatal(err)
+				log.Print(err)
 			}
 		})
 	}
@@ -82,13 +86,13 @@ func ExampleBarrier() {
 	}
 	waiter := make(chan error)
 	go func() { waiter <- upgrade.Wait(ctx) }()
-	closed, _ := upgrade.Closed(ctx)
-	fmt.Println("closed:", closed)
+	closed, err := upgrade.Closed(ctx)
+	fmt.Println("closed:", closed, err)
 	if err := upgrade.Lift(ctx); err != nil {
 		log.Fatal(err)
 	}
 	fmt.Println("waited:", <-waiter)
 	// Output:
-	// closed: true
+	// closed: true <nil>
 	// waited: <nil>
 }

@@ -49,8 +49,9 @@ func Example() {
 	defer shop.Close()
 	fmt.Println(shop.Get().Limit, shop.Get().Timeout, shop.Get().DB.URL)
 
-	changes := make(chan string)
-	shop.OnChange(func(old, now Shop) { changes <- fmt.Sprint("limit ", old.Limit, " -> ", now.Limit) })
+	changes := make(chan string, 2) // lets this example wait for its two changes
+	resizePool := func(from, to int) { changes <- fmt.Sprint("limit ", from, " -> ", to) }
+	shop.OnChange(func(old, now Shop) { resizePool(old.Limit, now.Limit) }) // later changes wait for it
 
 	_, err = config.Set(ctx, client, "shop", map[string]string{"limit": "50"}, config.Author("bob"))
 	if err != nil {
@@ -141,7 +142,8 @@ func ExampleBind_path() {
 	changed := make(chan bool)
 	verbose.OnChange(func(_, now bool) { changed <- now })
 
-	if _, err := client.Create(ctx, "/flags/verbose", []byte("true"), coord.Parents(), coord.OrSet()); err != nil {
+	toggled := fmt.Append(nil, !verbose.Get())
+	if _, err := client.Create(ctx, "/flags/verbose", toggled, coord.Parents(), coord.OrSet()); err != nil {
 		log.Fatal(err)
 	}
 	fmt.Println(<-changed, verbose.Get())

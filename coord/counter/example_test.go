@@ -25,16 +25,19 @@ func Example() {
 	}
 
 	seats := counter.New(session, "seats")
-	if err := seats.Set(ctx, 1); err != nil {
+	if err := seats.Set(ctx, 1); err != nil { // when the sale opens, not at each start
 		log.Fatal(err)
 	}
 	for range 2 {
 		left, err := seats.AddWithin(ctx, -1, 0, 100)
-		if errors.Is(err, counter.ErrOutOfBounds) {
+		switch {
+		case errors.Is(err, counter.ErrOutOfBounds):
 			fmt.Println("sold out")
-			continue
+		case err != nil:
+			fmt.Println("no seat is confirmed:", err)
+		default:
+			fmt.Println("one for you;", left, "left")
 		}
-		fmt.Println("one for you;", left, "left")
 	}
 	// Output:
 	// one for you; 0 left

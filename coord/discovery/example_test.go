@@ -51,7 +51,8 @@ func Example() {
 	go func() { // a client of the service
 		for instances, err := range discovery.Watch(ctx, client, "web", discovery.PassingOnly(), discovery.Tag("v1")) {
 			if err != nil {
-				log.Fatal(err)
+				log.Print(err) // also when ctx ends
+				break
 			}
 			if len(instances) > 0 { // the check has passed
 				fmt.Println(instances[0].ID, instances[0].Status)
@@ -90,12 +91,13 @@ func ExampleBalancer_Transport() {
 	shops := &http.Client{Transport: balancer.Transport(nil), Timeout: 5 * time.Second}
 	res, err := shops.Get("http://shop/offers")
 	if err != nil {
-		log.Fatal(err)
+		log.Print(err)
+		return
 	}
 	defer res.Body.Close()
-	body, _ := io.ReadAll(res.Body)
-	fmt.Println(string(body))
-	// Output: hello
+	body, err := io.ReadAll(res.Body)
+	fmt.Println(string(body), err)
+	// Output: hello <nil>
 }
 
 // A program can set its status itself, for example before it stops.
@@ -110,7 +112,8 @@ func ExampleRegistration_SetStatus() {
 	}
 
 	if err := r.SetStatus(ctx, discovery.Critical); err != nil { // clients stop using this instance
-		log.Fatal(err)
+		log.Print(err)
+		return
 	}
 	instances, err := discovery.Resolve(ctx, client, "mail", discovery.PassingOnly())
 	fmt.Println(len(instances), err)

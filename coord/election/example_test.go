@@ -20,13 +20,13 @@ func Example() {
 	}
 	defer client.Close()
 
-	plan := func(ctx context.Context) []byte {
+	plan := func(ctx context.Context) ([]byte, error) {
 		leader, err := election.LeaderOf(ctx, client, "scheduler")
 		if err != nil {
-			log.Fatal(err)
+			return nil, err
 		}
 		fmt.Println(leader.Candidate, "leads, at", leader.Value)
-		return []byte("at noon")
+		return []byte("at noon"), nil
 	}
 	pause := func(ctx context.Context) {
 		fmt.Println("written")
@@ -36,7 +36,11 @@ func Example() {
 
 	schedule := func(ctx context.Context, term *election.Term) error {
 		for ctx.Err() == nil {
-			_, err := client.Create(ctx, "/schedule", plan(ctx), coord.OrSet(), coord.Fenced(term.Token()))
+			data, err := plan(ctx)
+			if err != nil {
+				return err
+			}
+			_, err = client.Create(ctx, "/schedule", data, coord.OrSet(), coord.Fenced(term.Token()))
 			if err != nil {
 				return err
 			}
@@ -55,7 +59,8 @@ func Example() {
 
 // A client follows the address of the leader.
 func ExampleObserve() {
-	ctx := context.Background()
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
 	client, err := coord.Dial(ctx)
 	if err != nil {
 		log.Fatal(err)
@@ -65,23 +70,26 @@ func ExampleObserve() {
 	if err != nil {
 		log.Fatal(err)
 	}
+	e := election.New(session, "primary", election.Value("10.0.0.2:5432"))
+	if _, err := e.Campaign(ctx); err != nil {
+		log.Print(err)
+		return
+	}
+	connect := func(address string) {
+		fmt.Println("now at", address)
+		stop() // a program stops at SIGTERM, say: see signal.NotifyContext
+	}
+
 	for leader, err := range election.Observe(ctx, client, "primary") {
-		if err != nil {
-			log.Fatal(err)
-		}
-		if leader != (election.Leader{}) {
-			fmt.Println("now at", leader.Value)
-			break
-		}
-		fmt.Println("nobody leads")
-		e := election.New(session, "primary", election.Value("10.0.0.2:5432"))
-		if _, err := e.Campaign(ctx); err != nil {
-			log.Fatal(err)
+		switch {
+		case err != nil: // the last element, also when ctx ends
+			log.Println("no longer following:", err)
+		case leader == election.Leader{}:
+			fmt.Println("nobody leads")
+		default:
+			connect(leader.Value)
 		}
 	}
-	fmt.Println(session.Close(ctx))
 	// Output:
-	// nobody leads
 	// now at 10.0.0.2:5432
-	// <nil>
 }

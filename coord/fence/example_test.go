@@ -3,7 +3,6 @@ package fence_test
 import (
 	"context"
 	"fmt"
-	"io"
 	"log"
 	"net/http"
 	"net/http/httptest"
@@ -30,19 +29,21 @@ func Example() {
 	defer service.Close()
 
 	// Its clients: two holders of the lock, one after the other. Then the first one tries again with its old token.
-	send := func(token coord.Token) {
+	send := func(ctx context.Context, token coord.Token) error {
 		req, err := http.NewRequestWithContext(ctx, "POST", service.URL, strings.NewReader("to: you"))
 		if err != nil {
-			log.Fatal(err)
+			return err
 		}
 		fence.Set(req.Header, token)
 		resp, err := http.DefaultClient.Do(req)
 		if err != nil {
-			log.Fatal(err)
+			return err
 		}
 		defer resp.Body.Close()
-		body, _ := io.ReadAll(resp.Body)
-		fmt.Println(resp.StatusCode, strings.Contains(string(body), "stale_token"))
+		if resp.StatusCode != http.StatusOK {
+			return fmt.Errorf("the service responded with %s", resp.Status)
+		}
+		return nil
 	}
 	session, err := client.Session(ctx)
 	if err != nil {
@@ -52,18 +53,19 @@ func Example() {
 	for range 2 {
 		err := lock.New(session, "billing").Do(ctx, func(ctx context.Context, token coord.Token) error {
 			tokens = append(tokens, token)
-			send(token)
-			return nil
+			return send(ctx, token)
 		})
 		if err != nil {
-			log.Fatal(err)
+			log.Print(err)
+			return
 		}
+		fmt.Println("sent")
 	}
-	send(tokens[0])
+	fmt.Println(send(ctx, tokens[0]))
 	// Output:
-	// 200 false
-	// 200 false
-	// 412 true
+	// sent
+	// sent
+	// the service responded with 412 Precondition Failed
 }
 
 // A guard can also protect a resource that isn't an HTTP service.

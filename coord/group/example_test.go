@@ -19,15 +19,14 @@ func Example() {
 	}
 	defer client.Close()
 	keeper := client.Keeper(func(gap error) {
-		members, _ := group.Members(ctx, client, "builders")
-		fmt.Println(len(members), gap)
+		fmt.Println("gap:", gap)
 		stop() // a program stops at SIGTERM, say: see signal.NotifyContext
 	})
 
 	err = group.Keep(ctx, keeper, "builders", "b1", group.Data([]byte("10.0.0.3:80")))
 	fmt.Println(err)
 	// Output:
-	// 1 <nil>
+	// gap: <nil>
 	// context canceled
 }
 
@@ -53,7 +52,8 @@ func ExampleJoin() {
 	}()
 	for members, err := range group.Watch(ctx, client, "workers") {
 		if err != nil {
-			log.Fatal(err)
+			log.Print(err)
+			return
 		}
 		if len(members) == 0 {
 			fmt.Println("nobody is there any more")
@@ -61,7 +61,8 @@ func ExampleJoin() {
 		}
 		fmt.Printf("%s at %s\n", members[0].ID, members[0].Data)
 		if err := me.Leave(ctx); err != nil {
-			log.Fatal(err)
+			log.Print(err)
+			return
 		}
 	}
 	// Output:

@@ -1,8 +1,15 @@
 // Package group has groups of members. Each member has an id and some data, and is in the group until its session ends.
 //
 //	err := group.Keep(ctx, client.Keeper(nil), "workers", "w1", group.Data([]byte("10.0.0.1:80")))
-//	...
+//
+// Keep blocks until ctx ends. Another goroutine or program follows the members:
+//
 //	for members, err := range group.Watch(ctx, client, "workers") {
+//		if err != nil {
+//			return err
+//		}
+//		rebalance(members)
+//	}
 //
 // # Guarantees
 //

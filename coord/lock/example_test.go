@@ -32,7 +32,7 @@ func Example() {
 
 	nightly := lock.New(session, "nightly", lock.Owner("host-1"))
 	err := nightly.Do(ctx, func(ctx context.Context, token coord.Token) error {
-		_, err := client.Create(ctx, "/nightly-backup", []byte("all is well"), coord.Fenced(token))
+		_, err := client.Create(ctx, "/nightly-backup", []byte("all is well"), coord.OrSet(), coord.Fenced(token))
 		return err // Do unlocks in any case
 	})
 	fmt.Println(err)
@@ -55,9 +55,14 @@ func ExampleMutex_TryLock() {
 	_, err = report.TryLock(ctx)
 	var busy *lock.HeldError
 	if errors.As(err, &busy) {
-		holder, _ := busy.Holder()
-		fmt.Println(holder.Owner, "has it")
+		if holder, ok := busy.Holder(); ok {
+			fmt.Println(holder.Owner, "has it")
+		}
+	} else if err != nil {
+		log.Print(err)
+		return
 	}
+
 	soon, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	_, err = report.Lock(soon)
@@ -84,7 +89,8 @@ func ExampleRWMutex() {
 	}
 	two, err := lock.NewRW(other, "catalog").Reader().Lock(ctx)
 	if err != nil {
-		log.Fatal(err)
+		log.Print(err)
+		return
 	}
 	_, err = lock.NewRW(other, "catalog", lock.Owner("writer")).TryLock(ctx)
 	fmt.Println(errors.Is(err, lock.ErrHeld), lock.UnlockAll(ctx, one, two))
@@ -137,7 +143,8 @@ func ExampleInspect() {
 		log.Fatal(err)
 	}
 	if err := lock.Break(ctx, client, "deploy", held.Token().Zxid, "alice"); err != nil {
-		log.Fatal(err)
+		log.Print(err)
+		return
 	}
 	<-held.Context().Done()
 	info, err := lock.Inspect(ctx, client, "deploy")

@@ -20,24 +20,32 @@ func Example() {
 		log.Fatal(err)
 	}
 	defer client.Shutdown(ctx)
-	session, err := client.Session(ctx)
-	if err != nil {
-		log.Fatal(err)
+
+	backUp := func(context.Context) error {
+		fmt.Println("backing up")
+		return nil
 	}
 
-	job := once.New(session, "backup", 23*time.Hour, once.Owner("host-1"))
-	for range 2 {
-		err := job.Do(ctx, func(context.Context) error {
-			fmt.Println("backing up")
+	tick := func() error {
+		session, err := client.Session(ctx) // a new one each time, because an outage ends a session
+		if err != nil {
+			return err
+		}
+		defer session.Close(ctx)
+
+		err = once.New(session, "backup", 23*time.Hour, once.Owner("host-1")).Do(ctx, backUp)
+		if errors.Is(err, once.ErrDone) || errors.Is(err, once.ErrRunning) {
+			fmt.Println("nothing to do")
 			return nil
-		})
-		if errors.Is(err, once.ErrDone) {
-			fmt.Println("it was run already")
-		} else if err != nil {
-			log.Fatal(err)
+		}
+		return err
+	}
+	for range 2 {
+		if err := tick(); err != nil {
+			log.Print(err)
 		}
 	}
 	// Output:
 	// backing up
-	// it was run already
+	// nothing to do
 }

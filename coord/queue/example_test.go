@@ -33,7 +33,10 @@ func Example() {
 		return nil
 	}
 
-	queue.New(client, "jobs").Push(ctx, []byte("resize cat.png"), queue.Priority(9))
+	_, err = queue.New(client, "jobs").Push(ctx, []byte("resize cat.png"), queue.Priority(9))
+	if err != nil {
+		log.Fatal(err)
+	}
 
 	err = queue.Keep(ctx, client.Keeper(nil), "jobs", resize, queue.Parallel(4), queue.JobTimeout(10*time.Minute), queue.Drain(time.Minute))
 	fmt.Println(err)

@@ -2,6 +2,9 @@
 //
 //	jobs := queue.New(session, "jobs")
 //	id, err := jobs.Push(ctx, []byte("resize cat.png"))
+//	if err != nil {
+//		return err
+//	}
 //
 //	err = queue.Keep(ctx, keeper, "jobs", func(ctx context.Context, item *queue.Item) error {
 //		return resize(ctx, item.Data) // nil acknowledges the item, after an error it is retried
