@@ -20,7 +20,9 @@ const endpoints = process.env.COORD_ENDPOINTS?.replace(
 );
 
 const client = new Client({ endpoints, sessionTtlMs, onWarning: console.log });
-process.once("SIGTERM", () => client.close().then(() => process.exit()));
+for (const signal of ["SIGTERM", "SIGINT"]) {
+  process.once(signal, () => client.close().then(() => process.exit()));
+}
 
 /** Pushes a job, and then prints until the lock is lost. @param {import("coordkv").Grant} grant */
 async function lead(grant) {

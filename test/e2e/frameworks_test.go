@@ -35,9 +35,11 @@ func TestFrameworks(t *testing.T) {
 		{"fastify-failed-worker", "node fastify.mjs", playFailedWorker},
 		{"pytest", "pytest", playToEnd},
 		{"jest", "jest --cacheDirectory .jest", playToEnd},
+		{"python-errors", "python3 handle_errors.py", playErrors},
+		{"node-errors", "node handle_errors.mjs", playErrors},
 		{"python-once", "python3 once.py", playOnce},
 		{"node-once", "node once.mjs", playOnce},
-		{"asyncio-first", "python3 async_first.py", playToEnd},
+		{"asyncio-first", "python3 async_first.py", playTwice},
 		{"asyncio-service", "python3 async_service.py", playMailer},
 	} {
 		t.Run(each.name, func(t *testing.T) {
@@ -51,15 +53,39 @@ func TestFrameworks(t *testing.T) {
 
 func playToEnd(r *frameworkRig, command string) { r.start(command).awaitSuccess() }
 
+func playTwice(r *frameworkRig, command string) {
+	playToEnd(r, command)
+	playToEnd(r, command)
+}
+
+func playErrors(r *frameworkRig, command string) {
+	r.call("POST", "/v1/locks/nightly?ttl=1h", "")
+	r.start(command).awaitSuccess().awaitOutput("another program has the lock")
+	r.call("DELETE", "/v1/locks/nightly?force", "")
+
+	var loser *guideProgram
+	resume := r.stall("PUT /v1/nodes/report", func() { loser = r.start(command) })
+	r.call("DELETE", "/v1/locks/nightly?force", "")
+	resume()
+	if loser.awaitEnd() == nil {
+		r.t.Error("the program has lost its lock and succeeded; want a failure")
+	}
+	loser.awaitOutput("may have been written")
+
+	r.start(command).awaitSuccess().awaitOutput("the report is written")
+}
+
 func playOnce(r *frameworkRig, command string) {
 	r.start(command).awaitSuccess().awaitOutput("backing up customers")
 	r.start(command).awaitSuccess().awaitOutput("nothing to do")
 }
 
 func playMailer(r *frameworkRig, command string) {
-	service := r.start(command).awaitOutput("sending hello")
-	service.terminate()
-	service.awaitSuccess()
+	for range 2 {
+		service := r.start(command).awaitOutput("sending hello")
+		service.terminate()
+		service.awaitSuccess()
+	}
 }
 
 // playFollower replaces the cluster by an empty one, which refuses the follower's position.

@@ -45,7 +45,9 @@ func libraryGuideNodes(s *stage) {
 	s.allow("/counters/visits")
 	s.settle()
 
-	s.awaitSuccess(s.runGuide("nodes", "changed /shop/pool"))
+	for range 2 {
+		s.awaitSuccess(s.runGuide("nodes", "changed /shop/pool"))
+	}
 }
 
 // runGuide starts a program of the language's guide, and waits for its output.

@@ -9,6 +9,11 @@ async function backUp(run) {
 }
 
 const client = new Client();
+for (const signal of ["SIGTERM", "SIGINT"]) {
+  // Closing lets the next caller run the job at once.
+  process.once(signal, () => client.close().then(() => process.exit(1)));
+}
+
 try {
   const ran = await client.once("backup", backUp, { everyMs: 23 * 3600_000 });
   if (!ran) console.log("nothing to do");

@@ -12,6 +12,7 @@ async def send(item: coordkv.Item) -> None:
 async def serve(client: coordkv.aio.Client) -> None:
     async def lead(grant: coordkv.Grant) -> None:
         while True:  # until a loss cancels it
+            grant.check()
             await client.push("mail", config.values.get("greeting", "hello"), fence=grant)
             await asyncio.sleep(1)
 

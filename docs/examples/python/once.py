@@ -1,3 +1,6 @@
+import signal
+import sys
+
 import coordkv
 
 
@@ -6,6 +9,8 @@ def back_up(run: coordkv.Run) -> None:
         run.check()
         print("backing up", table)
 
+
+signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # lets the next caller run the job at once
 
 with coordkv.Client() as client:
     if not client.once("backup", back_up, every=23 * 3600):
