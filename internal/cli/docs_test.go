@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"io"
 	"os"
 	"path/filepath"
@@ -8,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/coord-kv/coord/internal/cli/command"
 )
@@ -41,19 +43,30 @@ func TestManPages(t *testing.T) {
 	})
 }
 
-// TestRepetitions: each paragraph that the reference replaces by a link is still in its help text.
-func TestRepetitions(t *testing.T) {
-	help := map[string]string{}
-	visit(newRoot(command.Stdio{}), func(c *cobra.Command) { help[c.CommandPath()] = "\n\n" + c.Long })
-
-	for path, r := range repetitions {
-		if help[path] == "" {
-			t.Errorf("there is no command %q", path)
+// TestReferenceHasWholeHelp: a command's section of the manual has each line of its description
+// and its examples, and the meaning of each of its own flags.
+func TestReferenceHasWholeHelp(t *testing.T) {
+	visit(newRoot(command.Stdio{}), func(c *cobra.Command) {
+		if !c.HasParent() {
+			return
 		}
-		for _, start := range r.paragraphs {
-			if n := strings.Count(help[path], "\n\n"+start); n != 1 {
-				t.Errorf("the help of %s has %d paragraphs that begin with %q; want 1", path, n, start)
+
+		text, err := readManual([]string{"cli", anchor(c)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		text = strings.ReplaceAll(text, `\|`, "|")
+
+		want := strings.Split(cmp.Or(c.Long, c.Short)+"\n"+c.Example, "\n")
+		own, _ := splitFlags(c)
+		for _, set := range own {
+			set.VisitAll(func(f *pflag.Flag) { want = append(want, "`--"+f.Name+"`: "+f.Usage) })
+		}
+
+		for _, line := range want {
+			if !strings.Contains(text, strings.TrimSpace(line)) {
+				t.Errorf("the section of %s lacks %q", c.CommandPath(), line)
 			}
 		}
-	}
+	})
 }

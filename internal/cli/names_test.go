@@ -45,7 +45,7 @@ func TestNames(t *testing.T) {
 	})
 }
 
-// TestShownNames: the manual uses no alias.
+// TestShownNames: the manual, which includes every help text, uses no alias.
 func TestShownNames(t *testing.T) {
 	root := newRoot(command.Stdio{})
 	pages, _ := filepath.Glob("../../docs/*.md")
