@@ -64,7 +64,12 @@ func (k *kubectl) runSection(t *testing.T, heading string) {
 	t.Helper()
 	for _, line := range commandsOf(t, heading) {
 		line, comment, _ := strings.Cut(line, " # ")
+		line, move, _ := strings.Cut(line, " && mv ")
 		k.run(t, strings.TrimSpace(line), strings.HasPrefix(comment, "fails"))
+
+		if from, to, ok := strings.Cut(move, " "); ok {
+			k.files[to] = k.files[from]
+		}
 	}
 }
 

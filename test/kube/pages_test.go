@@ -228,7 +228,6 @@ func TestChart(t *testing.T) {
 	t.Log("== the loss of the majority")
 	o.run(shop + " set /shop newer; " + asShop + o.addr("coord", "coord-2:7070") + " get /shop")
 	o.follow(chartPage, "When the majority is lost")
-	o.follow(chartPage, "Restore")
 	o.expect(shop+" get /shop", "newer")
 	o.run(shop + " set /shop saved")
 
@@ -274,7 +273,6 @@ func TestPlainPage(t *testing.T) {
 	o.expect(inPod+"get /state", "saved")
 	o.run(inPod + "set /state newer; kubectl -n coord exec coord-2 -- /coord get /state")
 	o.follow(plainPage, "When the majority is lost")
-	o.follow(plainPage, "Restore")
 	o.expect(inPod+"get /state", "newer")
 }
 
