@@ -17,9 +17,14 @@ import (
 // The newer half always stays: people ask about a lock that has just failed, and a script's next
 // acquire looks for its release. Of the older half, those with the lowest worth go. Age alone would
 // let a flood of orders push out a nightly lock, and worth alone would delete each order at once.
+// With 1 GiB and 50 new names a second, the newer half is the last seven minutes.
+//
+// A nightly lock that begins during a flood is at first a name that was held once. It gets a
+// history only if it is held clearly longer than the orders, and none if very many names recur.
 //
 // Both the size and the choice come from a sample. An exact index would slow down every grant, and
-// a scan would stop the leader for seconds.
+// a scan would stop the leader for seconds. The deletions come in batches, so a flood exceeds the
+// share for a moment.
 
 const (
 	probeSize        = 64 // of the sample that shows whether a larger one is needed

@@ -26,7 +26,8 @@
 //
 // Limitations: an item can be processed twice. If a consumer's session ends without its knowledge, it may still work on
 // the item while another consumer receives it. Use a fencing token, or make the work repeatable. Only one waiting
-// consumer at a time looks for an item. The queue is meant for jobs, not for streams of messages.
+// consumer at a time looks for an item, so idle consumers wake one after the other, two round trips
+// apart. The queue is meant for jobs, not for streams of messages.
 package queue
 
 import (
