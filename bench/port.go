@@ -39,7 +39,7 @@ func (b *bench) selectPort() {
 
 // writePort writes the rows in which the port has taken part.
 func (r *report) writePort(out io.Writer) {
-	t := newTable(true, "measurement", "unit", "the port", "ZooKeeper", "the port's lead", "WebSocket")
+	t := newTable(true, "measurement", "unit", "the port", "its lead over ZooKeeper")
 	t.out = out
 	var from origins
 	for _, x := range r.rows {
@@ -50,7 +50,7 @@ func (r *report) writePort(out io.Writer) {
 		if peer, factor := alone.lead(); peer != "" {
 			lead = fmt.Sprintf("%.2f ×", factor)
 		}
-		t.row(x.what+from.mark(x), x.unit, cell(x.values, portSystem), cell(x.values, "zookeeper"), lead, cell(x.values, "coord"))
+		t.row(x.what+from.mark(x), x.unit, cell(x.values, portSystem), lead)
 	}
 	t.flush()
 	from.write(out)

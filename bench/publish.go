@@ -18,7 +18,7 @@ func (r *report) files(root string) (map[string][]byte, error) {
 		"docs/sizing.md":      {r.writeNodeMemory},
 		"README.md":           {r.writer(headline)},
 		"docs/performance.md": {r.writeSoftware, r.writer(rateTable), r.writer(pauseTable), r.writer(sizeTable), r.writeLarge, r.writeMove, r.writeCPU},
-		"bench/README.md":     {r.writeOthers, r.writeSecurity, r.writeLibraries, r.writePort, r.writer(limitTable), r.writer(collectorTable), r.writeNeighbours},
+		"bench/README.md":     {r.writeOthers, r.writeSecurity, r.writeLibraries, r.writePort, r.writeLimits, r.writer(collectorTable), r.writeNeighbours},
 	} {
 		file := filepath.Join(root, name)
 		page, err := os.ReadFile(file)
@@ -62,13 +62,28 @@ func (r *report) publish(root string) error {
 
 func (r *report) writeSoftware(out io.Writer) { fmt.Fprintln(out, "Versions:", r.software()) }
 
-// writeOthers writes the rows that the manual lacks. Those with a limit such as echo stay, because the manual leaves that out.
+// writeOthers writes the rows that no other table has. Each figure has one place, so the tables
+// that compare a variant with one of these figures give a ratio instead of repeating it.
 func (r *report) writeOthers(out io.Writer) {
 	others := *r
-	others.rows = slices.DeleteFunc(slices.Clone(r.rows), func(x *row) bool {
-		return inManual(x.what) && cell(x.values, "echo")+cell(x.values, "net/http") == ""
-	})
-	others.print(out, true, allSystems)
+	others.rows = slices.DeleteFunc(slices.Clone(r.rows), func(x *row) bool { return shownElsewhere(x.what) })
+	others.print(out, true, "coord,"+peers)
+}
+
+// writeLimits compares coord with the servers without state.
+func (r *report) writeLimits(out io.Writer) {
+	t := newTable(true, "measurement", "unit", "without state", "coord has")
+	t.out = out
+
+	var from origins
+	for _, x := range r.rows {
+		if limit := max(x.values["echo"], x.values["net/http"]); limit > 0 {
+			t.row(x.what+from.mark(x), x.unit, number(limit), fmt.Sprintf("%.2f ×", x.values["coord"]/limit))
+		}
+	}
+
+	t.flush()
+	from.write(out)
 }
 
 // writeNodeMemory writes the resident memory of coord's large trees for each node.
@@ -103,7 +118,7 @@ func (r *report) writeCPU(out io.Writer) {
 		{"a read over HTTP", "HTTP get 64x1", ""},
 		{"an event, for each connection", "event to 1000 connections", "`coord bench watch --connections 1000 --in-flight 1`"},
 		{"an event, for each of 500 watches on a connection", "event to 20x500 watches", "`coord bench watch --connections 20 --in-flight 500`"},
-		{"an idle session, each second", "idle session: CPU each second", "`go run -C bench . -only 'idle sessions'`"},
+		{"an idle session, each second", idleSessionCPU, "`go run -C bench . -only 'idle sessions'`"},
 	} {
 		x := r.row(c.what)
 		micros := x.micros
@@ -118,19 +133,19 @@ func (r *report) writeCPU(out io.Writer) {
 
 // writeSecurity writes the rows in which coord also ran with TLS or rules.
 func (r *report) writeSecurity(out io.Writer) {
-	t := newTable(true, "measurement", "unit", "with neither", "with TLS", "with "+number(benchRules)+" rules")
+	t := newTable(true, "measurement", "unit", "with TLS", "with "+number(benchRules)+" rules")
 	t.out = out
 	var from origins
 	for _, x := range r.rows {
-		cells := []string{x.what, x.unit, cell(x.values, "coord")}
+		cells := []string{x.what, x.unit}
 		for name := range strings.SplitSeq(secured, ",") {
 			text := cell(x.values, name)
 			if plain := x.values["coord"]; text != "" && plain > 0 {
-				text += fmt.Sprintf(" (%.2f ×)", x.values[name]/plain)
+				text = fmt.Sprintf("%.2f ×", x.values[name]/plain)
 			}
 			cells = append(cells, text)
 		}
-		if cells[3]+cells[4] != "" {
+		if cells[2]+cells[3] != "" {
 			cells[0] += from.mark(x)
 			t.row(cells...)
 		}

@@ -58,12 +58,12 @@ func TestPublish(t *testing.T) {
 	}
 	const end = "\n\nOne run on one machine.\n\n" + endMark
 	contains(t, root, "bench/README.md",
-		`| set 64x1 | 1/s | 30,000 | 20,000 | 10,000 | 90,000 | ZooKeeper | 1.50 × |
-| this & that | ms | 10 |  | 11 |  | etcd | 1.10 × |
-| no peer | ms | 1 |  |  |  |  |  |`+end+" kept",
-		"---|\n| set 64x1 | 1/s | 25,000 | 20,000 | 1.25 × | 30,000 |"+end,
-		"---|\n| set 64x1 | 1/s | 30,000 | 15,000 (0.50 ×) |  |"+end,
-		"| on the ZooKeeper port | coord | ZooKeeper | echo |", "| writes a second, 64 clients | 25,000 | 20,000 | 90,000 |")
+		`---|
+| this & that | ms | 10 | 11 | etcd | 1.10 × |
+| no peer | ms | 1 |  |  |  |`+end+" kept",
+		"---|\n| set 64x1 | 1/s | 25,000 | 1.25 × |"+end,
+		"---|\n| set 64x1 | 1/s | 0.50 × |  |"+end,
+		"---|\n| set 64x1 | 1/s | 90,000 | 0.33 × |"+end)
 	contains(t, root, "docs/performance.md", "Versions: etcd 3.", "| writes | 30,000 | 20,000 | 10,000 |", "| a write | 9.98 | 15 | 30 |")
 	contains(t, root, "README.md", "before\n"+beginMark, "| three members | coord | ZooKeeper | etcd |",
 		"---|\n| pause after the leader's process is killed | 30 ms | 20 ms | 10 ms |"+end+"\nafter\n")
@@ -100,6 +100,39 @@ func TestPublishInParts(t *testing.T) {
 	contains(t, root, "docs/sizing.md", "| a million with values of 100 bytes | 315 |")
 	run("B with 3 syncs", "", map[string]float64{"create 64x1": 5})
 	contains(t, root, "bench/README.md", "| create 64x1 | MiB | 5 |  |  |\n| "+memory+" † | MiB | 300 |", "One run on B.\n† One run on A.")
+}
+
+func TestEachFigureHasOnePlace(t *testing.T) {
+	rows, err := published("..")
+	if err != nil || len(rows) == 0 {
+		t.Fatalf("%s has %d rows: %v", figuresFile, len(rows), err)
+	}
+
+	// These values are too large for any other number on a page to look like one.
+	r := report{machine: "A"}
+	names := map[string]string{}
+	for _, f := range rows {
+		r.part = f.Part
+		for system := range f.Values {
+			value := float64(100+len(names)) * 1e9
+			r.add(f.What, f.Unit, system, value)
+			names[number(value)] = f.What + ", " + system
+		}
+	}
+	root := newRoot(t)
+	if err := r.publish(root); err != nil {
+		t.Fatal(err)
+	}
+
+	var pages []byte
+	for _, name := range []string{"README.md", "docs/performance.md", "bench/README.md"} {
+		pages = append(pages, contains(t, root, name)...)
+	}
+	for text, name := range names {
+		if n := strings.Count(string(pages), text); n > 1 {
+			t.Errorf("the figure of %s is in %d places", name, n)
+		}
+	}
 }
 
 func TestMediansOfRuns(t *testing.T) {

@@ -22,14 +22,22 @@ const (
 	tenMillion = "10,000,000 nodes like ClickHouse's: "
 	children   = "1,000,000 children: "
 	values     = "100,000 values of 4 KiB: "
+
+	idleSessionCPU = "idle session: CPU each second"
+	throughStandby = " nodes through a standby: "
+	portClosed     = throughStandby + "port closed"
+	plainImport    = " nodes from ZooKeeper: import, restore and start"
 )
+
+var movedNodes = []string{"100,000", "1,000,000"}
 
 var withPeers = []string{"coord", "zookeeper", "etcd"}
 
 var (
 	headline = selection{"three members", []string{"coord", "coord-tls", "zookeeper", "etcd"}, []namedRow{
 		{"writes a second, 64 clients", "3 members: set 64x1"},
-		{"reads a second, 64 clients", "3 members: read 64x1"},
+		{"cheapest reads a second, 64 clients", "3 members: read 64x1"},
+		{"linearizable reads a second, 64 clients", "3 members: linearizable 64x1"},
 		{"grants a second of one lock, 32 contenders", clusterLock.id},
 		{"the same over HTTP, 12 contenders", httpLock.id},
 		{"a change of a service's instance reaches 1,000 watchers", "3 members: event to 1000 connections"},
@@ -45,12 +53,9 @@ var (
 		{"writes over HTTP", "HTTP put 64x1"},
 		{"creates of a single client", "create 1x1"},
 		{"grants of one lock with 32 contenders", "one lock, 32 contenders"},
-		{"three members: linearizable reads", "3 members: linearizable 64x1"},
 	}}
 	pauseTable = selection{"pause of writes", withPeers, []namedRow{
-		{"the leader's process is killed", medianGap},
-		{"the leader's machine freezes", medianFrozenGap},
-		{"the same, with 80 ms between members", "leader frozen, 80 ms between members: median gap"},
+		{"the leader's machine freezes, with 80 ms between members", "leader frozen, 80 ms between members: median gap"},
 		{"the leader is stopped with SIGTERM", "leader stopped: median gap"},
 	}}
 	sizeTable = selection{"", withPeers, []namedRow{
@@ -60,16 +65,6 @@ var (
 		{"a million nodes: memory at rest", million + "memory at rest"},
 		{"a million nodes: restart after kill -9", million + restarted},
 		{"a million nodes: pipelined writes a second", million + "sets"},
-	}}
-	limitTable = selection{"on the ZooKeeper port", []string{portSystem, "zookeeper", "echo"}, []namedRow{
-		{"writes a second, 64 clients", "set 64x1"},
-		{"a write: syncs", "set 64x1: syncs of each"},
-		{"a write: system calls that read or write", "set 64x1: reads and writes of each"},
-		{"a write: wake-ups of threads", "set 64x1: wake-ups of each"},
-		{"handovers a second, 32 contenders", "one lock, 32 contenders"},
-		{"a handover: syncs", "one lock, 32 contenders: syncs of each"},
-		{"a handover: system calls that read or write", "one lock, 32 contenders: reads and writes of each"},
-		{"a handover: wake-ups of threads", "one lock, 32 contenders: wake-ups of each"},
 	}}
 	collectorTable = selection{"a million nodes", []string{"coord"}, []namedRow{
 		{"a collection visits", million + heapObjects},
@@ -91,9 +86,15 @@ var (
 	}
 )
 
-// inManual reports whether one of these tables of docs/performance.md has a row.
-func inManual(what string) bool {
-	all := slices.Concat(rateTable.rows, pauseTable.rows, sizeTable.rows)
+// shownElsewhere reports whether a table other than that of the remaining figures has a row.
+func shownElsewhere(what string) bool {
+	all := slices.Concat(headline.rows, rateTable.rows, pauseTable.rows, sizeTable.rows, collectorTable.rows)
+	all = append(all, namedRow{what: idleSessionCPU})
+	for _, nodes := range movedNodes {
+		for _, figure := range []string{portClosed, throughStandby + sessionsEnded, plainImport} {
+			all = append(all, namedRow{what: nodes + figure})
+		}
+	}
 	for _, tree := range largeTrees {
 		for _, named := range largeRows {
 			all = append(all, namedRow{what: tree.what + named.what})
@@ -131,10 +132,9 @@ func (r *report) writeMove(out io.Writer) {
 	t := newTable(true, "nodes", "standby: the port is closed for", "sessions of 6 s that end", "plain import, on one member")
 	t.out = out
 	var from origins
-	for _, nodes := range []string{"100,000", "1,000,000"} {
-		standby := nodes + " nodes through a standby: "
-		closed, plain := r.row(standby+"port closed"), r.row(nodes+" nodes from ZooKeeper: import, restore and start")
-		t.row(nodes, closed.text("coord")+from.mark(closed), cmp.Or(cell(r.row(standby+sessionsEnded).values, "coord"), "–"),
+	for _, nodes := range movedNodes {
+		closed, plain := r.row(nodes+portClosed), r.row(nodes+plainImport)
+		t.row(nodes, closed.text("coord")+from.mark(closed), cmp.Or(cell(r.row(nodes+throughStandby+sessionsEnded).values, "coord"), "–"),
 			plain.text("coord")+from.mark(plain))
 	}
 	t.flush()
@@ -144,13 +144,13 @@ func (r *report) writeMove(out io.Writer) {
 // text returns a system's figure with its unit, or a dash if it wasn't measured.
 func (x *row) text(system string) string {
 	text := cell(x.values, system)
-	if text == "" || x.unit == perSecond || x.part == countsID { // the names of these rows have the unit
+	if text == "" || x.unit == perSecond { // the names of these rows have the unit
 		return cmp.Or(text, "–")
 	}
 	return text + " " + x.unit
 }
 
-var columnNames = strings.NewReplacer(portSystem, "coord", "coord-tls", "coord with TLS")
+var columnNames = strings.NewReplacer("coord-tls", "coord with TLS")
 
 // writer returns a function that writes the table, without the rows and systems that weren't measured.
 func (r *report) writer(s selection) func(io.Writer) {
