@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"io/fs"
 	"regexp"
 	"strings"
 
@@ -17,15 +16,17 @@ import (
 
 func newManual(stdio command.Stdio) *cobra.Command {
 	return &cobra.Command{
-		Use:   "manual [PAGE [SECTION]]",
-		Short: "Print a page of the manual",
+		Use:   "manual [PAGE [SECTION] | WORD...]",
+		Short: "Print a page of the manual, or search it",
 		Long: `Print a page of this release's manual, or one section of it, as Markdown. Without PAGE, list the pages. The pages are
 part of the program, so this needs no cluster and no network.
 
 PAGE may also be a title, the target of a link, such as backup.md#restore-a-cluster, or the runbook_url of an alert.
 
+If there is no such page, the command lists the sections that have all the words, and exits with 3.
+
 For a browser, with pictures and a search, the packages install the manual as /usr/share/doc/coord/manual/index.html.`,
-		Example: "  coord manual\n  coord manual locks | less\n  coord manual runbooks CoordNoLeader\n  coord manual errors stale_token",
+		Example: "  coord manual\n  coord manual locks | less\n  coord manual runbooks CoordNoLeader\n  coord manual errors stale_token\n  coord manual lost majority",
 		RunE: func(_ *cobra.Command, args []string) error {
 			text, err := readManual(args)
 			if err != nil {
@@ -64,19 +65,23 @@ func readManual(args []string) (string, error) {
 	if link, ok := mergedPages[name]; ok {
 		return readManual([]string{cmp.Or(mergedPages[name+"#"+slug(anchor+" "+strings.Join(rest, " "))], link)})
 	}
-	if _, err := fs.Stat(docs.Pages, name+".md"); err != nil {
+	page, named := readPage(name)
+	if !named {
 		name, rest = pageByTitle(append([]string{file}, rest...))
+		page, _ = readPage(name)
 	}
-	source, err := docs.Pages.ReadFile(name + ".md")
-	if err != nil {
-		return "", &command.Error{Code: command.ExitNotFound, Err: fmt.Errorf("the manual has no page %q", file), Next: "coord manual"}
+	if page == "" {
+		return "", noPage(args)
 	}
-	page := testMark.ReplaceAllString(string(source), "$1")
+
 	wanted := slug(anchor + " " + strings.Join(rest, " "))
 	if wanted == "" {
 		return page, nil
 	}
 	text, others := section(page, wanted)
+	if text == "" && !named { // the first word may be in a title by chance
+		return "", noPage(args)
+	}
 	if text == "" {
 		return "", &command.Error{
 			Code: command.ExitNotFound, Err: fmt.Errorf("the page %s has no section %q", name, wanted),
@@ -84,6 +89,11 @@ func readManual(args []string) (string, error) {
 		}
 	}
 	return text, nil
+}
+
+func readPage(name string) (page string, ok bool) {
+	source, err := docs.Pages.ReadFile(name + ".md")
+	return testMark.ReplaceAllString(string(source), "$1"), err == nil
 }
 
 // testMark matches the first line of a code block with words after its language, which are for the tests of the examples.
@@ -137,28 +147,55 @@ func manualContents() (string, error) {
 
 var heading = regexp.MustCompile(`^(#+) (.+)`)
 
-// section returns the first section with this anchor, including its subsections. If there is none, it returns the anchors of the
-// page's main sections.
-func section(page, anchor string) (text string, others []string) {
-	var b strings.Builder
-	level, inBlock := 0, false
+// passage is a heading with its text, up to the next heading of any depth.
+type passage struct {
+	depth        int
+	anchor, text string
+}
+
+// passages splits a page. A repeated anchor gets a number, as on the site.
+func passages(page string) (all []passage) {
+	seen := map[string]int{}
+	start, end := 0, 0
+	inBlock := false
 	for line := range strings.Lines(page) {
 		if strings.HasPrefix(line, "```") {
 			inBlock = !inBlock
 		}
 		if m := heading.FindStringSubmatch(line); m != nil && !inBlock {
-			depth := len(m[1])
-			if depth <= level {
-				break
+			anchor := slug(m[2])
+			seen[anchor]++
+			if n := seen[anchor]; n > 1 {
+				anchor = fmt.Sprintf("%s-%d", anchor, n-1)
 			}
-			if level == 0 && slug(m[2]) == anchor {
-				level = depth
-			} else if depth == 2 {
-				others = append(others, slug(m[2]))
-			}
+			all = append(all, passage{depth: len(m[1]), anchor: anchor})
+			start = end
+		}
+
+		end += len(line)
+		if len(all) > 0 {
+			all[len(all)-1].text = page[start:end]
+		}
+	}
+	return all
+}
+
+// section returns the section with this anchor, including its subsections. If there is none, it
+// returns the anchors of the page's main sections.
+func section(page, anchor string) (text string, others []string) {
+	var b strings.Builder
+	level := 0
+	for _, p := range passages(page) {
+		if p.depth <= level {
+			break
+		}
+		if p.anchor == anchor {
+			level = p.depth
+		} else if p.depth == 2 {
+			others = append(others, p.anchor)
 		}
 		if level > 0 {
-			b.WriteString(line)
+			b.WriteString(p.text)
 		}
 	}
 	if level == 0 {

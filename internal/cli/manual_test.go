@@ -71,6 +71,42 @@ func TestManualTitles(t *testing.T) {
 	}
 }
 
+// TestManualSearch: words that name no page list commands, each of which prints a section with them.
+func TestManualSearch(t *testing.T) {
+	for words, want := range map[string]string{
+		"lost majority": "backup when-the-majority-is-lost",
+		"STALE_TOKEN":   "errors stale_token",
+		"lock delay":    "guarantees lock-delays",
+		"gomemlimit":    "limits ",
+		"leader fails":  "performance when-the-leader-fails", // one title has "leader"
+	} {
+		r := execute(t.Context(), "", strings.Fields("manual "+words)...)
+		if r.code != 3 || !strings.Contains(r.err, "\n  coord manual "+want) {
+			t.Errorf("coord manual %s gives %+v; want exit code 3 and %q", words, r, want)
+		}
+
+		for _, m := range searchManual([]string{words}) {
+			text := searchable(execute(t.Context(), "", strings.Fields("manual "+m.args)...).out)
+			for word := range strings.FieldsSeq(words) {
+				if !strings.Contains(text, searchable(word)) {
+					t.Errorf("coord manual %s is listed, but lacks %q", m.args, word)
+				}
+			}
+		}
+	}
+
+	for word, want := range map[string]string{
+		"because": " more; add another word",
+		"ajority": "no section mentions it",
+		"\xff(":   "no section mentions it",
+	} {
+		r := execute(t.Context(), "", "manual", word)
+		if !strings.Contains(r.err, want) || strings.Count(r.err, "\n") > 24 {
+			t.Errorf("coord manual %q gives %+v; want %q on one screen", word, r, want)
+		}
+	}
+}
+
 // TestManualMergedPages: the name of a page that an earlier release had leads to its text, with or without a section.
 func TestManualMergedPages(t *testing.T) {
 	for args, want := range map[string]string{
@@ -109,6 +145,9 @@ func TestSection(t *testing.T) {
 		if got, _ := section(page, anchor); got != want {
 			t.Errorf("the section %s is %q; want %q", anchor, got, want)
 		}
+	}
+	if got, _ := section(page+"## Last\nagain\n", "last-1"); got != "## Last\nagain\n" {
+		t.Errorf("the second section with the same heading is %q", got)
 	}
 	if got, others := section(page, "a-comment"); got != "" || !slices.Equal(others, []string{"whats-x", "last"}) {
 		t.Errorf("a comment in a block gives the section %q, and the others %q", got, others)

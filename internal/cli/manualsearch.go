@@ -1,0 +1,103 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/coord-kv/coord/docs"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/protocol/manual"
+)
+
+// maxMatches keeps the best matches, which come first, on the screen.
+const maxMatches = 20
+
+// noPage returns the error for words that name no page, and lists the sections that have them. It
+// is an error even with matches, so that a script doesn't take the list for the page.
+func noPage(words []string) error {
+	e := &command.Error{Code: command.ExitNotFound}
+	e.Err = fmt.Errorf("the manual has no page %q", strings.Join(words, " "))
+
+	matches := searchManual(words)
+	if len(matches) == 0 {
+		e.Why, e.Next = "no section mentions it either", "coord manual"
+		return e
+	}
+
+	e.Why = "these sections mention it:"
+	for _, m := range matches[:min(len(matches), maxMatches)] {
+		e.Why += "\n  coord manual " + m.args
+	}
+	if more := len(matches) - maxMatches; more > 0 {
+		e.Why += fmt.Sprintf("\nand %d more; add another word to narrow the search", more)
+	}
+	return e
+}
+
+type manualMatch struct {
+	args      string // of the command that prints the section
+	inHeading int    // how many of the words its heading has
+	mentions  int    // of its rarest word
+}
+
+// searchManual returns the sections that have all the words, the best match first.
+func searchManual(words []string) (matches []manualMatch) {
+	var terms []string
+	for word := range strings.FieldsSeq(strings.Join(words, " ")) {
+		if term := searchable(word); term != " " {
+			terms = append(terms, term)
+		}
+	}
+	if len(terms) == 0 {
+		return nil
+	}
+
+	files, _ := fs.Glob(docs.Pages, "[a-z]*.md") // the pattern is valid
+	for _, file := range files {
+		page, _ := readPage(manual.Name(file)) // embedded
+		for _, p := range passages(page) {
+			if m := p.match(manual.Name(file), terms); m.mentions > 0 {
+				matches = append(matches, m)
+			}
+		}
+	}
+
+	slices.SortStableFunc(matches, func(a, b manualMatch) int {
+		return cmp.Or(b.inHeading-a.inHeading, b.mentions-a.mentions)
+	})
+	return matches
+}
+
+// hiddenMarkup matches the target of a link, and a comment.
+var hiddenMarkup = regexp.MustCompile(`\]\([^)\s]*\)|<!--.*?-->`)
+
+func (p passage) match(page string, terms []string) manualMatch {
+	text := searchable(hiddenMarkup.ReplaceAllString(p.text, " "))
+	m := manualMatch{args: page, mentions: len(text)}
+	if p.depth > 1 {
+		m.args += " " + p.anchor
+	}
+
+	for _, term := range terms {
+		m.mentions = min(m.mentions, strings.Count(text, term))
+		if m.mentions == 0 {
+			break
+		}
+		if strings.Contains(searchable(p.anchor), term) {
+			m.inHeading++
+		}
+	}
+	return m
+}
+
+// searchable returns the words of a text in lower case, each after one space. A term in this form
+// matches only at the start of a word: "rate" finds "rates", but not "separate".
+func searchable(text string) string {
+	isGap := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	return " " + strings.Join(strings.FieldsFunc(strings.ToLower(text), isGap), " ")
+}
