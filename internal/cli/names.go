@@ -69,10 +69,12 @@ func suggestNoun(c *cobra.Command, e *command.Error) {
 
 // commandSynonyms has the names of similar commands of other services, by the name of our command.
 var commandSynonyms = map[string][]string{
-	"set":      {"put", "write", "update"},
+	"set":      {"put", "write", "update", "kv"},
 	"rm":       {"del", "deleteall", "unset"},
-	"get":      {"read", "cat"},
-	"ls":       {"children"},
+	"get":      {"read", "cat", "kv"},
+	"ls":       {"children", "kv"},
+	"export":   {"cp", "copy"},
+	"import":   {"cp", "copy"},
 	"create":   {"mk", "mkdir", "touch", "add"},
 	"watch":    {"subscribe", "tail"},
 	"status":   {"leader", "health", "cluster", "info", "endpoint"},

@@ -59,7 +59,6 @@ If the cluster has lost its majority for good, --data-dir makes the backup from 
 		}),
 	}
 	command.FileVar(c.Flags(), &dir, "data-dir", "", "", "data directory of a stopped member, to read instead of a running cluster")
-	c.SuggestionsMinimumDistance = 2
 	c.AddCommand(newBackupVerify(g), newBackupShow(g))
 	return g.WithFlags(c)
 }

@@ -6,16 +6,27 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/internal/base/suggest"
 )
 
 // suggestCommands returns the commands that a user may have meant by word.
-func suggestCommands(c *cobra.Command, word string) []string {
+func suggestCommands(c *cobra.Command, word string) (names []string) {
 	for _, sub := range c.Commands() {
 		if slices.Contains(sub.SuggestFor, word) {
-			return []string{sub.Name()}
+			names = append(names, sub.Name())
 		}
 	}
-	return c.SuggestionsFor(word)
+	if len(names) > 0 {
+		return names
+	}
+
+	// Two edits turn any short word into rm, so drop a name of which no letter would be left.
+	c.SuggestionsMinimumDistance = 2
+	return slices.DeleteFunc(c.SuggestionsFor(word), func(name string) bool {
+		typed := strings.ToLower(word)
+		return !strings.HasPrefix(name, typed) && suggest.Nearest(name, []string{typed}) == ""
+	})
 }
 
 // Exclusive allows only one of the flags.
@@ -41,7 +52,6 @@ func Exclusive(c *cobra.Command, names ...string) {
 // Parent makes c a command that only has subcommands. Without one it shows its help, and an unknown one is an error.
 func Parent(c *cobra.Command) *cobra.Command {
 	c.Args = cobra.ArbitraryArgs
-	c.SuggestionsMinimumDistance = 2 // number of letters
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return c.Help()

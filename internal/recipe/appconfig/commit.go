@@ -293,7 +293,8 @@ func (p *plan) put(key string, value *string) {
 
 func (p *plan) fits() *op.Error {
 	if n := len(p.values); n > MaxKeys {
-		detail := fmt.Sprintf("the application would have %d keys, and the limit is %d; delete some, or use a second application", n, MaxKeys)
+		detail := fmt.Sprintf("the application would have %d keys, and the limit is %d; "+
+			"delete some, use a second application, or store a whole file as the value of one key", n, MaxKeys)
 		return &op.Error{Code: op.TooLarge, Path: p.dir, Limit: MaxKeys, Have: int64(n), Detail: detail}
 	}
 	n := 0
