@@ -75,6 +75,19 @@ func TestNoCommitHashes(t *testing.T) {
 	}
 }
 
+// TestNoOldReleases: only the pages on upgrades and compatibility say what other releases do.
+func TestNoOldReleases(t *testing.T) {
+	remark := regexp.MustCompile(`(?i)releases?\s+(up to |before )?0\.\d|state\s+version\s+\d`)
+	for _, page := range pages(t, "docs/*.md", "clients/*/README.md") {
+		if name := filepath.Base(page); name == "upgrading.md" || name == "compatibility.md" {
+			continue
+		}
+		if found := remark.FindString(prose(t, page)); found != "" {
+			t.Errorf("%s has %q: move the remark to docs/upgrading.md", page, found)
+		}
+	}
+}
+
 // pages returns the files that match the patterns, which are relative to the root.
 func pages(t *testing.T, patterns ...string) (all []string) {
 	for _, pattern := range patterns {

@@ -14,7 +14,8 @@
 //   - A change of leader delays requests but loses no responses: a request is sent again as soon as this member knows
 //     that it is in no log. Its outcome is unknown only if the client stops waiting, this member stops, or a snapshot
 //     replaces the entries that would tell.
-//   - A request is proposed only while its client waits. It is never sent again after the client has given up.
+//   - A request is never sent again after its client has given up. A copy that is already on its
+//     way to the leader can be proposed until RequestTimeout after the request was submitted.
 //   - A keep-alive is confirmed only after a ReadIndex round that began after the leader received it.
 //
 // Limitations: whatever blocks the driving goroutine delays every client of this member. It therefore blocks only
