@@ -165,7 +165,8 @@ func (m *machine) receive(c *caller, x *op.Receive) op.Result {
 	return res
 }
 
-// maxPassedOver limits the work of one Receive.
+// maxPassedOver limits the work of one Receive: the items that it skips in a row, for example
+// those in their last attempt, which it leaves to other workers.
 const maxPassedOver = 1000
 
 // chooseItem returns the name of the item for a Receive of a queue that has available items. That is the first one, unless x refuses it and

@@ -24,6 +24,9 @@
 // If an item was received max_attempts times without being acknowledged, it is moved to the failed items, so that it
 // doesn't delay the others. This happens when it is returned or would be received again.
 //
+// With a backlog, an item takes one round trip to receive (two above 1 KiB), and one to
+// acknowledge. Over HTTP, receiving takes one more.
+//
 // Limitations: an item can be processed twice. If a consumer's session ends without its knowledge, it may still work on
 // the item while another consumer receives it. Use a fencing token, or make the work repeatable. Only one waiting
 // consumer at a time looks for an item, so idle consumers wake one after the other, two round trips
