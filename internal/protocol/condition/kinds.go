@@ -249,7 +249,7 @@ var (
 	EarlierCluster = define(Kind{
 		Name: "earlier-cluster", Severity: Warning, Problem: "this cluster was created empty, but backup-dir has backups of an earlier cluster",
 		Repair: "if the empty cluster is intended, move these backups away; otherwise stop all members, " +
-			"and mount their old volumes or restore a backup", Command: "coord manual backup when-the-majority-is-lost",
+			"and mount their old volumes or restore a backup", Command: "coord restore --help",
 	})
 	BackupUnusable = define(Kind{
 		ID: "backup-unusable", Name: "backup", Severity: Warning, Error: true, Problem: "the newest backup is unusable",

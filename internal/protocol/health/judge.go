@@ -209,7 +209,8 @@ func (r *Report) withoutQuorum(causes []Finding, why string) Finding {
 			r.Up, phrase.Plural(r.Voters, "member"), r.Needed, reads)
 		f.Steps = []Step{
 			NewStep("start or reconnect "+down+", and "+wait.Advice, wait.Command...),
-			NewStep("only if a majority is lost for good, restore from a survivor", "coord", "manual", "backup", "when-the-majority-is-lost"),
+			NewStep("only if a majority is lost for good, restore from a survivor, following "+
+				manual.Ref("docs/backup.md#when-the-majority-is-lost"), "coord", "restore", "--help"),
 		}
 	// In the next three cases, the repair is that of the conditions.
 	case r.names((*Member).holdsWrite) != nil:
