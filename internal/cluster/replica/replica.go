@@ -78,6 +78,8 @@ type Observer interface {
 	Turn(t fsm.LockEvent, at op.Time, mine bool)
 	// Heartbeat is called on a leader when a keep-alive arrives, with the time that the session had left.
 	Heartbeat(left time.Duration)
+	// Expired is Config.OnExpiry.
+	Expired(ids []op.SessionID, before, after *fsm.View)
 }
 
 // Options has the parts of a Replica.
@@ -136,6 +138,7 @@ func NewReplica(opt Options) (*Replica, error) {
 		opt.Config.OnApply = o.Applied
 		opt.Config.OnLockEvent = o.Turn
 		opt.Config.OnKeepAlive = o.Heartbeat
+		opt.Config.OnExpiry = o.Expired
 	}
 	opt.Config.Log = func(l core.LogLevel, what string, kv ...any) {
 		r.opt.Logger.Log(context.Background(), slog.Level(l), what, kv...) // not opt, which has the recovered log

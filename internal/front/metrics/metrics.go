@@ -50,6 +50,7 @@ type Metrics struct {
 	roundTrips *prometheus.HistogramVec
 	heartbeats prometheus.Observer
 	locks      lockCounters
+	expiries   expiryCounters
 	applied    appliedTimes
 	deliveries prometheus.Observer
 
@@ -95,6 +96,7 @@ func New() *Metrics {
 	m.makeRequests()
 	m.makeWatches()
 	m.makeLocks()
+	m.makeExpiries()
 	m.makeMember()
 	m.makeSeries()
 	return m

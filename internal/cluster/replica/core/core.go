@@ -74,6 +74,10 @@ type Config struct {
 	Publish       func(Published)                              // called when the state has changed, before any response
 	Log           func(level LogLevel, what string, kv ...any) // logs an event; may be nil
 
+	// OnExpiry is called on the member that has proposed the expiry of these sessions, with a state
+	// from before it and one from after it. May be nil.
+	OnExpiry func(ids []op.SessionID, before, after *fsm.View)
+
 	// Raise and Clear change the member's conditions; see condition.List. If they are nil, conditions are only logged.
 	Raise func(k *condition.Kind, subject, cause string, kv ...any)
 	Clear func(k *condition.Kind, subject string)
