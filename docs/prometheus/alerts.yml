@@ -187,14 +187,37 @@ groups:
           summary: "One {{ $labels.op }} in a hundred takes longer than {{ $value | humanizeDuration }}."
           runbook: coord manual runbooks CoordRequestsSlow
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordrequestsslow
+      # Leases don't count here, because many programs let them expire on purpose. The next two alerts cover the leases of services.
       - alert: CoordSessionExpiryBurst
-        expr: >-
-          sum without (instance, reason) (increase(coord_sessions_closed_total{reason="expired"}[5m])) > 0.2 * max without (instance, kind) (max_over_time(coord_sessions{kind="session"}[5m])) and max without (instance, kind) (max_over_time(coord_sessions{kind="session"}[5m])) > 10
+        expr: >- # the second counter includes leases, and is only for members of release 0.8, which lack the first
+          sum without (instance, kind, reason) (
+          increase(coord_sessions_expired_total{kind="session"}[5m])
+          or ignoring (kind, reason) increase(coord_sessions_closed_total{reason="expired"}[5m]))
+          > 0.2 * max without (instance, kind) (max_over_time(coord_sessions{kind="session"}[5m]))
+          and max without (instance, kind) (max_over_time(coord_sessions{kind="session"}[5m])) > 10
         labels: {severity: critical}
         annotations:
           summary: "More than a fifth of the sessions of {{ $labels.job }} expired within five minutes: locks and leaders move."
           runbook: coord manual runbooks CoordSessionExpiryBurst
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordsessionexpiryburst
+      - alert: CoordInstanceExpiryBurst
+        expr: >-
+          sum without (instance) (increase(coord_session_expired_instances_total[5m])) > 10
+          unless sum without (instance) (increase(coord_session_expired_instances_total[5m]))
+          <= 0.2 * max without (instance) (max_over_time(sum without (state) (coord_service_instances)[6m:1m]))
+        labels: {severity: critical}
+        annotations:
+          summary: "More than a fifth of the service instances of {{ $labels.job }} expired within five minutes."
+          runbook: coord manual runbooks CoordInstanceExpiryBurst
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordinstanceexpiryburst
+      - alert: CoordServiceExpired
+        expr: >- # only a warning, because the service may be one short script
+          sum without (instance) (increase(coord_session_expired_services_total[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The last instance of a service in {{ $labels.job }} has expired."
+          runbook: coord manual runbooks CoordServiceExpired
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordserviceexpired
       - alert: CoordHeartbeatSlackLow
         expr: >-
           histogram_quantile(0.01, sum without (instance) (rate(coord_session_heartbeat_slack_seconds_bucket[5m]))) < 1

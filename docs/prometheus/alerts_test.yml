@@ -129,6 +129,83 @@ tests:
               summary: "More than a fifth of the sessions of coord expired within five minutes: locks and leaders move."
               runbook: coord manual runbooks CoordSessionExpiryBurst
               runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordsessionexpiryburst
+  - name: all 40 instances of a service expire with their leases
+    interval: 1m
+    input_series:
+      - {series: 'coord_service_instances{job="coord", instance="n1", state="passing"}', values: "40x10 0x20"}
+      - {series: 'coord_session_expired_instances_total{job="coord", instance="n1"}', values: "0x10 40x20"}
+      - {series: 'coord_session_expired_services_total{job="coord", instance="n1"}', values: "0x10 1x20"}
+    alert_rule_test:
+      - eval_time: 13m
+        alertname: CoordInstanceExpiryBurst
+        exp_alerts:
+          - exp_labels: {severity: critical, job: coord}
+            exp_annotations:
+              summary: "More than a fifth of the service instances of coord expired within five minutes."
+              runbook: coord manual runbooks CoordInstanceExpiryBurst
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordinstanceexpiryburst
+      - eval_time: 13m
+        alertname: CoordServiceExpired
+        exp_alerts:
+          - exp_labels: {severity: warning, job: coord}
+            exp_annotations:
+              summary: "The last instance of a service in coord has expired."
+              runbook: coord manual runbooks CoordServiceExpired
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordserviceexpired
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 9m, exp_samples: []}
+      - {expr: ALERTS, eval_time: 30m, exp_samples: []}
+  - name: all three instances of a small service expire
+    interval: 1m
+    input_series:
+      - {series: 'coord_service_instances{job="coord", instance="n1", state="passing"}', values: "3x10 0x20"}
+      - {series: 'coord_session_expired_instances_total{job="coord", instance="n1"}', values: "0x10 3x20"}
+      - {series: 'coord_session_expired_services_total{job="coord", instance="n1"}', values: "0x10 1x20"}
+    promql_expr_test:
+      - expr: count by (alertname, severity) (count_over_time(ALERTS[30m]))
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="CoordServiceExpired", severity="warning"}', value: 1}]
+  - name: 30 of 1,000 instances expire, and each service has others
+    interval: 1m
+    input_series:
+      - {series: 'coord_service_instances{job="coord", instance="n1", state="passing"}', values: "1000x10 970x20"}
+      - {series: 'coord_session_expired_instances_total{job="coord", instance="n1"}', values: "0x10 30x20"}
+      - {series: 'coord_session_expired_services_total{job="coord", instance="n1"}', values: "0x30"}
+    promql_expr_test:
+      - expr: count by (alertname, severity) (count_over_time(ALERTS[30m]))
+        eval_time: 30m
+        exp_samples: []
+  - name: short scripts steadily leave the leases of their idempotency keys to expire
+    interval: 1m
+    input_series:
+      - {series: 'coord_sessions{job="coord", instance="n1", kind="session"}', values: "20x130"}
+      - {series: 'coord_sessions{job="coord", instance="n1", kind="lease"}', values: "160x130"}
+      - {series: 'coord_sessions_expired_total{job="coord", instance="n1", kind="session"}', values: "0x130"}
+      - {series: 'coord_sessions_expired_total{job="coord", instance="n1", kind="lease"}', values: "0+60x130"}
+      - {series: 'coord_sessions_closed_total{job="coord", instance="n1", reason="expired"}', values: "0+60x130"}
+      - {series: 'coord_service_instances{job="coord", instance="n1", state="passing"}', values: "40x130"}
+      - {series: 'coord_session_expired_instances_total{job="coord", instance="n1"}', values: "0x130"}
+      - {series: 'coord_session_expired_services_total{job="coord", instance="n1"}', values: "0x130"}
+    promql_expr_test:
+      - expr: count by (alertname, severity) (count_over_time(ALERTS[130m]))
+        eval_time: 130m
+        exp_samples: []
+  - name: every hour, scripts leave 200 locks with a TTL to expire
+    interval: 1m
+    input_series:
+      - {series: 'coord_sessions{job="coord", instance="n1", kind="session"}', values: "20x130"}
+      - {series: 'coord_sessions{job="coord", instance="n1", kind="lease"}', values: "40x10 240 40x58 240 40x58"}
+      - {series: 'coord_sessions_expired_total{job="coord", instance="n1", kind="session"}', values: "0x130"}
+      - {series: 'coord_sessions_expired_total{job="coord", instance="n1", kind="lease"}', values: "0x11 200x59 400x58"}
+      - {series: 'coord_sessions_closed_total{job="coord", instance="n1", reason="expired"}', values: "0x11 200x59 400x58"}
+      - {series: 'coord_service_instances{job="coord", instance="n1", state="passing"}', values: "40x130"}
+      - {series: 'coord_session_expired_instances_total{job="coord", instance="n1"}', values: "0x130"}
+      - {series: 'coord_session_expired_services_total{job="coord", instance="n1"}', values: "0x130"}
+      - {series: 'coord_lock_lost_total{job="coord", instance="n1", reason="session_expired"}', values: "0x11 200x59 400x58"}
+    promql_expr_test:
+      - expr: count by (alertname, severity) (count_over_time(ALERTS[130m]))
+        eval_time: 130m
+        exp_samples: [{labels: '{alertname="CoordLocksLost", severity="warning"}', value: 1}]
   - name: heartbeats come late
     interval: 1m
     input_series:

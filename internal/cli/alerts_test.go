@@ -153,6 +153,32 @@ var alertDrills = []struct {
 		d.fires()
 		d.resolves(6)
 	}},
+	{"InstanceExpiryBurst ServiceExpired", 3, nil, func(d *scrapedDrill) {
+		register := func(service string, id int, ttl string) {
+			path := fmt.Sprintf("/v1/services/%s/instances/%d", service, id)
+			d.send("PUT", path, `{"address":"127.0.0.1","port":80,"ttl":"`+ttl+`"}`)
+		}
+
+		// Leases expire on purpose beside healthy sessions, and a service loses one of two instances.
+		register("search", 1, "1h")
+		register("search", 2, "90s")
+		for i := range 20 {
+			d.send("POST", "/v1/sessions", `{"ttl":"1h"}`)
+			d.send("POST", "/v1/leases", `{"ttl":"90s"}`)
+			d.send("POST", fmt.Sprintf("/v1/locks/job-%d?ttl=90s", i), "")
+		}
+		d.pass(2, nil)
+		d.expectEmpty(`ALERTS{alertname!="CoordLocksLost"}`)
+
+		for i := range 20 {
+			register("web", i, "90s")
+		}
+		d.pass(2, nil)
+		d.expectEmpty(`sum(coord_session_expired_instances_total) != 21`)
+		d.expectEmpty(`sum(coord_session_expired_services_total) != 1`)
+		d.fires()
+		d.resolves(16)
+	}},
 	{"HeartbeatSlackLow", 1, nil, func(d *scrapedDrill) {
 		var s struct{ ID, Secret string }
 		d.pass(7, func() {
@@ -261,16 +287,12 @@ func TestAlerts(t *testing.T) {
 	testenv.Long(t)
 	testenv.NeedProcesses(t)
 	rules, runbooks := readDocs(t, "prometheus/alerts.yml"), readDocs(t, "runbooks.md")
-	unlisted, err := os.ReadFile("testdata/drills.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	var tested []string
 	for _, c := range alertDrills {
 		alerts := strings.Fields(c.alerts)
 		tested = append(tested, alerts...)
 		t.Run(c.alerts, func(t *testing.T) {
-			d := &scrapedDrill{alerts: alerts, rules: rules, runbooks: []string{runbooks, string(unlisted)}, series: map[string]map[int]float64{}}
+			d := &scrapedDrill{alerts: alerts, rules: rules, runbooks: runbooks, series: map[string]map[int]float64{}}
 			runDrill(t, c.members, c.configure, func(cluster *drill) {
 				d.drill, d.began = cluster, time.Now()
 				d.pass(2, func() { d.send("PUT", "/v1/nodes/healthy", "") })
@@ -292,7 +314,7 @@ type scrapedDrill struct {
 	*drill
 	alerts       []string
 	rules        string
-	runbooks     []string // the page, and the commands that it leaves out
+	runbooks     string
 	began        time.Time
 	minute       int                        // of the last scrape
 	series       map[string]map[int]float64 // values by minute
@@ -346,12 +368,9 @@ func (d *scrapedDrill) expectEmpty(query string) {
 func (d *scrapedDrill) fires() {
 	for _, alert := range d.alerts {
 		d.expectEmpty(`absent(ALERTS{alertstate="firing",alertname="Coord` + alert + `"})`)
-		var commands []string
-		for _, page := range d.runbooks {
-			_, section, _ := strings.Cut(page, "\n## Coord"+alert+"\n")
-			section, _, _ = strings.Cut(section, "\n## ")
-			commands = append(commands, strings.Split(section, "\n$ ")[1:]...)
-		}
+		_, section, _ := strings.Cut(d.runbooks, "\n## Coord"+alert+"\n")
+		section, _, _ = strings.Cut(section, "\n## ")
+		commands := strings.Split(section, "\n$ ")[1:]
 		if len(commands) == 0 {
 			d.Errorf("the runbook of Coord%s has no command", alert)
 		}
