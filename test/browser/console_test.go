@@ -84,6 +84,14 @@ func TestScreens(t *testing.T) {
 	}
 }
 
+func TestLoadCountsLeases(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	m.session("web")
+	m.do("POST", "/leases", `{"ttl":"1h"}`)
+	m.open("cluster").see(".figures div", "Sessions and leases2peak 2")
+}
+
 func TestRecipeActions(t *testing.T) {
 	t.Parallel()
 	m := startMember(t).fill()

@@ -57,6 +57,7 @@ type Load struct {
 	Applied  uint64 `json:"applied"`
 	Pending  int    `json:"pending"`
 	Sessions int    `json:"sessions"`
+	Leases   int64  `json:"leases"`
 	Memory   int64  `json:"memory_used"`
 }
 
@@ -90,9 +91,18 @@ func (r *Recorder) record() {
 
 func (r *Recorder) measure(st *op.Status) sample {
 	s := sample{at: time.Now(), wall: op.Time(r.Now().UnixMilli()), free: freeBytes(st)}
-	s.Load = Load{st.Uptime.Milliseconds(), st.Applied, st.Pending, st.Sessions, st.MemoryUsed}
+	s.Load = Load{st.Uptime.Milliseconds(), st.Applied, st.Pending, st.Sessions, r.Leases(), st.MemoryUsed}
 	s.syncs, s.slowSyncs = r.Metrics.Syncs()
 	return s
+}
+
+// Leases returns the number of open leases, which op.Status lacks. Like the number of sessions
+// there, it is 0 until the member has loaded its data.
+func (r *Recorder) Leases() int64 {
+	if view, _, err, ok := r.Member.ViewNow(op.ReadOptions{Level: op.Eventual}); ok && err == nil {
+		return view.Counts().Leases
+	}
+	return 0
 }
 
 // freeBytes counts the journal as free, because it gives way before the disk is full. Its growth is therefore no trend.

@@ -71,6 +71,16 @@ func TestLoadHasTheLastHour(t *testing.T) {
 	})
 }
 
+func TestLoadHasLeases(t *testing.T) {
+	record(t, func(t *testing.T, m *machine, r *Recorder) {
+		m.write(t, &op.OpenSession{Timeout: time.Minute, Lease: true})
+		time.Sleep(interval)
+		if got := r.Load(); len(got) != 1 || got[0].Leases != 1 {
+			t.Errorf("the load is %+v, want one sample with one lease", got)
+		}
+	})
+}
+
 func TestAppliedAt(t *testing.T) {
 	record(t, func(t *testing.T, m *machine, r *Recorder) {
 		early := m.write(t, &op.Create{Path: "/a"})

@@ -58,10 +58,11 @@ type Status = {
   free_bytes: number
   pending: number
   sessions: number
+  leases: number
   leader_changes: number
   reports: Record<string, { age: number; behind: number; free: number }>
 }
-type Sample = { uptime: number; applied: number; pending: number; sessions: number; memory_used: number }
+type Sample = { uptime: number; applied: number; pending: number; sessions: number; leases: number; memory_used: number }
 type Concern = { name: string; kind: string; count?: number; since?: string }
 type Attention = Record<string, Page<Concern>>
 
@@ -142,5 +143,6 @@ type Instance = {
 type Queue = { queue: string; length: number; received: number; delayed?: number; failed?: number; max_items: number; max_attempts?: number; retry_delay?: string }
 type Item = { id: string; data: string; priority: number; pushed: string; attempts?: number; session?: string; due?: string; reason?: string }
 type Version = { app: string; version: number; author: string; comment: string; rolled_back_to?: number; time?: string }
+type KeyVersion = Version & { value: string | null; zxid: string; deleted: number }
 type Config = Version & { values: Record<string, string>; etag?: string; may_write: boolean; may_add: boolean; may_delete: boolean }
 type Difference = { key: string; from: string | null; to: string | null }

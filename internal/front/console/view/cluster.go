@@ -9,6 +9,7 @@ import (
 // Cluster is the status of a member, with the last reports of all members.
 type Cluster struct {
 	*spec.Status
+	Leases  int64             `json:"leases"`
 	Reports map[string]report `json:"reports"` // by ID
 }
 
@@ -19,8 +20,8 @@ type report struct {
 }
 
 // NewCluster describes a status. Members of every release send these reports to all others, on each tick.
-func NewCluster(st *op.Status) Cluster {
-	out := Cluster{Reports: map[string]report{}}
+func NewCluster(st *op.Status, leases int64) Cluster {
+	out := Cluster{Leases: leases, Reports: map[string]report{}}
 	out.Status, _ = handler.ShowCluster(st)
 	for _, m := range st.Plan.Members {
 		out.Reports[handler.HexID("m", m.ID)] = report{m.Silent.Milliseconds(), m.Behind, max(0, m.Free)}

@@ -137,7 +137,7 @@ function Load({ status }) {
       <${Figure} title="Log entries a second" samples=${all.slice(1)}
         value=${(/** @type {Sample} */ s, i = 0) => (1000 * (s.applied - all[i].applied)) / (s.uptime - all[i].uptime)} />
       <${Figure} title="Requests in progress" samples=${all} value=${(/** @type {Sample} */ s) => s.pending} />
-      <${Figure} title="Sessions, without leases" samples=${all} value=${(/** @type {Sample} */ s) => s.sessions} />
+      <${Figure} title="Sessions and leases" samples=${all} value=${(/** @type {Sample} */ s) => s.sessions + s.leases} />
       <${Figure} title="Data in memory" samples=${all} value=${(/** @type {Sample} */ s) => s.memory_used} format=${size} />
     </div>`
 }
