@@ -129,7 +129,7 @@ func TestConfigEdit(t *testing.T) {
 	values["crlf"], values["hosts[0]"] = "a\r\nb\r\nc ", "b"
 	values["__proto__"], values["constructor"] = "<img src=x>", "-"
 	values["db.url"] = longURL + "50"
-	values["routes"] += "0"
+	values["routes"] = "0" + values["routes"]
 	m.wantConfig(2, "for the sale", values)
 	m.wantData("/config/shop/logo", "\xff\x00")
 
@@ -296,6 +296,21 @@ func testConfigReader(m *member) {
 	m.do("PUT", "/rules/config/shop", `{"acl":[{"scheme":"world","id":"anyone","perms":"rw"}]}`)
 	p.gone("button", "Add")
 	p.see("button", "Edit")
+
+	// A team may create only the applications with its prefix.
+	m.do("PUT", "/rules/config/team-?prefix", `{"acl":[{"scheme":"world","id":"anyone","perms":"cdrw"}]}`)
+	m.do("PUT", "/rules/config/secret", `{"acl":[{"scheme":"user","id":"ops","perms":"cdrwa"}]}`)
+	p.visit("config")
+	p.click("button", "New application…")
+	for _, name := range []string{"mail", "secret"} {
+		p.nameApplication(name)
+		p.see("dialog a[href$='/config/"+name+"']", "")
+	}
+	p.nameApplication("team-mail")
+	p.add("limit", "1")
+	p.click("button", "Review and save…")
+	p.confirm("Save")
+	m.wantData("/config/team-mail/limit", "1")
 }
 
 // TestConfigOfManyKeys: what is left out at first can be shown, and an existing key isn't added.
@@ -342,4 +357,103 @@ func TestConfigAndSignIn(t *testing.T) {
 	p.until("!document.querySelector('dialog')")
 	p.visit("config/shop")
 	p.see("main", "This application has no values")
+}
+
+func TestConfigLongKey(t *testing.T) {
+	t.Parallel()
+	const key = "spring.datasource.hikari.connectionTimeout.replicas.READ_ONLY_TRANSACTIONS.two  spaces"
+	m := startMember(t)
+	m.commit(map[string]string{key: "1"})
+	p := m.open("config/shop")
+	p.edit(key, "2")
+	p.see(".key .tag", "changed")
+
+	for _, width := range []int64{1440, 1010, 730, 400} {
+		p.resize(width, 900)
+		broken := eval[[]string](p, `[...document.querySelector('.key bdi').childNodes].flatMap(node =>
+			[...node.textContent.matchAll(/[a-z]+/gi)].flatMap(({0: word, index}) => {
+				const range = new Range()
+				range.setStart(node, index)
+				range.setEnd(node, index + word.length)
+				return range.getClientRects().length > 1 ? word : []
+			}))`)
+		if len(broken) > 0 {
+			t.Errorf("at %d pixels, a line ends inside %q", width, broken)
+		}
+	}
+
+	selected := eval[string](p, `getSelection().selectAllChildren(document.querySelector('.key')), String(getSelection())`)
+	if selected != key {
+		t.Errorf("the selected key is %q, want %q", selected, key)
+	}
+}
+
+func TestConfigLongValue(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	m.commit(map[string]string{"lines": routes(200), "line": strings.Repeat(longURL, 100)})
+	p := m.open("config/shop")
+
+	for _, key := range []string{"lines", "line"} {
+		p.click(row(key)+" button", "Edit")
+		area := element(row(key)+" textarea:focus", "")
+		p.until("(e => e.scrollHeight > e.clientHeight && e.scrollTop === 0 && e.selectionEnd === 0)(" + area + ")")
+		p.until("(e => e.offsetWidth > 0.95 * e.closest('li').offsetWidth)(" + area + ")")
+	}
+}
+
+// TestConfigConflictAuthor: a conflict names who has changed its key, and not the latest author.
+func TestConfigConflictAuthor(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	m.commit(map[string]string{"limit": "10", "motd": "hello", "currency": "EUR"})
+	p := m.open("config/shop")
+	for _, key := range []string{"limit", "motd", "currency"} {
+		p.edit(key, "mine")
+	}
+
+	p.click("h1 a", "Configuration")
+	p.gone(".values", "")
+	m.set("/config/shop/currency", "USD")
+	m.do("PUT", "/config/shop?merge", `{"values":{"limit":"15","motd":null},"author":"deploy","comment":"Sale"}`)
+	m.commit(map[string]string{"banner": "new"})
+	p.visit("config/shop")
+	p.see(row("limit"), "deploy has changed this value in version 2: Sale")
+	p.see(row("motd"), "deploy has deleted this value in version 2")
+
+	m.commit(map[string]string{"limit": "16"})
+	p.see(row("limit"), "bob has changed this value in version 4")
+	p.see(row("currency"), "Somebody else has changed this value")
+}
+
+func (p *page) nameApplication(name string) {
+	p.t.Helper()
+	p.fill("dialog input", name)
+	p.click("dialog button", "Continue")
+}
+
+func TestConfigNewApplication(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	m.do("PUT", "/config/mail", `{"values":{"limit":"1"}}`)
+	p := m.open("config")
+	p.click("button", "New application…")
+	for _, refused := range [][2]string{
+		{"a/b", "no slash"}, {"mail", "mail exists already"}, {".a", "begin with a dot"},
+		{strings.Repeat("x", 300), "300 bytes"}, {" ", "Enter a name"},
+	} {
+		p.nameApplication(refused[0])
+		p.see("dialog .finding", refused[1])
+	}
+	p.inspect("config-new")
+
+	p.nameApplication(" shop ")
+	p.add("limit", "10")
+	p.click("h1 a", "Configuration")
+	p.see("a.row", "mail")
+	p.screenshot("config-unlisted")
+	p.click(".tools a", "shop")
+	p.click("button", "Review and save…")
+	p.confirm("Save")
+	m.wantConfig(1, "", map[string]string{"limit": "10"})
 }

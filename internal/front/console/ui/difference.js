@@ -1,6 +1,7 @@
 // Shows how values change: by lines, and within the changed lines by words.
 import { html, useMemo, useState } from './shared/preact.js'
 import { count, plural } from './format.js'
+import { KeyName } from './parts.js'
 import { common, compare } from './words.js'
 
 const firstRows = 300
@@ -47,7 +48,7 @@ function different(lines, same, start) {
 /** @param {Difference} change */
 function* rowsOf({ key, from, to }) {
   const verb = from === null ? 'added' : to === null ? 'deleted' : ''
-  if (key) yield html`<p class="key"><bdi>${key}</bdi> <span class="note">${verb}</span></p>`
+  if (key) yield html`<p class="key"><${KeyName} text=${key} /> <span class="note">${verb}</span></p>`
 
   const [a, b] = [from?.split('\n') ?? [], to?.split('\n') ?? []]
   const [sameA, sameB] = common(a, b)

@@ -20,6 +20,13 @@ export function Name({ text = '' }) {
   return html`<span class="mid" title=${text}><span>${text.slice(0, -10)}</span><span>${text.slice(-10)}</span></span>`
 }
 
+/**
+ * A long key wraps after a dot or an underscore. Unlike a zero-width space, wbr isn't copied.
+ * @param {{text: string}} props
+ */
+export const KeyName = ({ text }) =>
+  html`<bdi class="m">${text.split(/(?<=[._])/).map(part => html`${part}<wbr />`)}</bdi>`
+
 /** @param {{since: string | number}} props */
 export const Age = ({ since }) => html`<span title=${date(since)}>${duration(clock.use() - +new Date(since))}</span>`
 

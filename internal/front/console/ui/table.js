@@ -67,6 +67,7 @@ function useSteady(rows, id, hold) {
  * @property {{title: string, command: string}} empty
  * @property {(props: {name: string}) => Content} [Details] without it, the list has the whole width
  * @property {(props: {page: Page<T>}) => Content} [Findings]
+ * @property {() => Content} [Tools] beside the filter
  */
 
 /**
@@ -94,6 +95,7 @@ export function ListScreen(list) {
         ${data && list.Findings && html`<${list.Findings} page=${data} />`}
         <div class="tools">
           <${Filter} label="Filter" value=${query.filter} onInput=${(filter = '') => setQuery({ filter, offset: 0 })} />
+          ${list.Tools && html`<${list.Tools} />`}
           ${rows.length > 0 && html`<span class="note right">${fresh > 0 && html`<b>${fresh} new · </b>`}${count(data?.total)} in all, ${list.order}</span>`}
         </div>
         <div onPointerEnter=${() => setPointed(query)} onPointerLeave=${() => setPointed(null)}>

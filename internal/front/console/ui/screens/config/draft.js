@@ -28,12 +28,13 @@ const drafts = new Store(/** @type {Map<string, Draft>} */ (new Map()))
 // A sign-out drops the drafts, because the next user may lack the right to read their values.
 authorization.listeners.add(header => header || drafts.set(new Map()))
 addEventListener('beforeunload', e => {
-  if ([...drafts.value.keys()].some(isUnsaved)) e.preventDefault()
+  if (unsavedApps().length) e.preventDefault()
 })
 
 export const draftOf = (app = '') => drafts.value.get(app) ?? empty
 export const useDraft = (app = '') => drafts.use().get(app) ?? empty
 export const isUnsaved = (app = '') => [...draftOf(app).edits.values()].some(e => e.to !== e.from)
+export const unsavedApps = () => [...drafts.value.keys()].filter(isUnsaved)
 
 /** @type {(app: string, fields: Partial<Draft>) => void} */
 export const update = (app, fields) =>

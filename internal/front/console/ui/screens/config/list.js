@@ -6,6 +6,7 @@ import { count } from '../../format.js'
 import { Age, Name } from '../../parts.js'
 import { ListScreen } from '../../table.js'
 import { Application, Unsaved } from './application.js'
+import { NewApplication, UnlistedDrafts } from './new.js'
 
 /** @type {import('../../table.js').List<Version>} */
 const list = {
@@ -18,6 +19,8 @@ const list = {
     { title: 'Changed', width: 124, class: 'num', cell: v => v.time && html`<span><${Age} since=${v.time} /> ago</span>` },
   ],
   empty: { title: 'No application has a configuration', command: coord.setValues('shop', ['limit=50']) },
+  Tools: NewApplication,
+  Findings: UnlistedDrafts,
 }
 
 /** The name is empty, APP or APP/history. */

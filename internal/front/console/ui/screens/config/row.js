@@ -3,24 +3,27 @@
 import { html, useLayoutEffect, useMemo, useRef, useState } from '../../shared/preact.js'
 import { Differences } from '../../difference.js'
 import { plural } from '../../format.js'
-import { Flag } from '../../parts.js'
+import { KeyName } from '../../parts.js'
 import { href } from '../../route.js'
 import { FormNotes } from '../editor.js'
+import { Conflict } from './conflict.js'
 import { dropEdits, effectOf, newEdit, openEditor, setEdit, update, withText } from './draft.js'
 
 const previewLines = 3
 const previewCharacters = 400
 const maxEditorLines = 20
 
+const previewOf = (text = '') => text.split('\n', previewLines).join('\n').slice(0, previewCharacters)
+const isLong = (text = '') => previewOf(text).length < text.trimEnd().length
+
 function Text({ text = '' }) {
   const [whole, setWhole] = useState(false)
   const lines = text.split('\n')
-  const preview = lines.slice(0, previewLines).join('\n').slice(0, previewCharacters)
-  const long = preview.length < text.trimEnd().length
+  const long = isLong(text)
   const extent = lines.length > previewLines ? plural(lines.length, 'line') : plural(text.length, 'character')
 
   return html`
-    <div class="text m">${long && !whole ? preview + '…' : text}</div>
+    <div class="text m ${long && whole ? 'long' : ''}">${long && !whole ? previewOf(text) + '…' : text}</div>
     ${!text && html`<i class="note">empty</i>`}
     ${long && html`<button class="link" aria-expanded=${whole} onClick=${() => setWhole(!whole)}>
       ${whole ? 'Show less' : `Show all ${extent}`}
@@ -29,10 +32,14 @@ function Text({ text = '' }) {
 
 /** @param {{app: string, name: string, edit: Edit, onClose: () => void}} props */
 function Editor({ app, name, edit, onClose }) {
-  const area = useRef(document.body)
+  const area = useRef(/** @type {HTMLTextAreaElement | null} */ (null))
   const lines = edit.text.split('\n').length
-  useLayoutEffect(() => area.current.focus(), [])
-  useLayoutEffect(() => void area.current.scrollIntoView({ block: 'nearest' }), [lines])
+  const long = isLong(edit.text)
+  useLayoutEffect(() => {
+    if (long) area.current?.setSelectionRange(0, 0) // or the focus would scroll to the end
+    area.current?.focus()
+  }, [])
+  useLayoutEffect(() => void area.current?.scrollIntoView({ block: 'nearest' }), [lines])
 
   // In a value of one line, Enter would add a line ending that is easy to overlook.
   function onKeyDown(/** @type {KeyboardEvent} */ e) {
@@ -44,7 +51,7 @@ function Editor({ app, name, edit, onClose }) {
   const onInput = (/** @type {Typing} */ e) => setEdit(app, name, withText(edit, e.currentTarget.value))
 
   return html`
-    <textarea ref=${area} class="input m" aria-label="Value of ${name}" spellcheck=${false}
+    <textarea ref=${area} class="input m ${long ? 'long' : ''}" aria-label="Value of ${name}" spellcheck=${false}
       rows=${Math.min(lines + 1, maxEditorLines)} value=${edit.text} ...${{ onInput, onKeyDown }} />
     <div class="tools">
       <span class="note wide">
@@ -53,21 +60,6 @@ function Editor({ app, name, edit, onClose }) {
       ${edit.form.hex && html`<span class="note">As hex, because its line endings are mixed.</span>`}
       <${FormNotes} form=${edit.form} text=${edit.text} invalid=${edit.to === undefined} versioned />
     </div>`
-}
-
-/** @param {{from: string | null, to: string | null, onKeep: () => void, onDrop: () => void}} props */
-function Conflict({ from, to, onKeep, onDrop }) {
-  const verb = to === null ? 'deleted' : from === null ? 'added' : 'changed'
-  return html`<div class="theirs">
-    <p role="alert"><${Flag} kind="warn">Somebody else has ${verb} this value<//></p>
-    <${Differences} of=${[{ key: '', from, to }]} />
-    <div class="tools">
-      <button class="btn" onClick=${onKeep}>Keep mine</button>
-      <button class="btn" onClick=${onDrop}>Take theirs</button>
-      ${to !== null && html`
-        <span class="note">To have both, add their change to your value, and keep that.</span>`}
-    </div>
-  </div>`
 }
 
 /**
@@ -107,7 +99,7 @@ function Cells({ app, name, value, edit, open, mayWrite, mayDelete }) {
     return html`<${Differences} of=${[{ key: '', from: edit.from, to: edit.to }]} />`
   }
 
-  const label = html`<bdi class="m">${name}</bdi>`
+  const label = html`<${KeyName} text=${name} />`
   return html`<li data-key=${name} data-effect=${effect || null}>
     <div class="key">
       ${value === null ? label : html`<a href=${href('tree', `/config/${app}/${name}`)}>${label}</a>`}
@@ -122,7 +114,7 @@ function Cells({ app, name, value, edit, open, mayWrite, mayDelete }) {
     <div class="value">
       ${content()}
       ${effect === 'conflict' && html`
-        <${Conflict} from=${edit?.from} to=${value} onKeep=${keep} onDrop=${undo} />`}
+        <${Conflict} key=${value} ...${{ app, name }} from=${edit?.from} to=${value} onKeep=${keep} onDrop=${undo} />`}
     </div>
   </li>`
 }
