@@ -36,14 +36,19 @@ func buildCoord(t *testing.T) string {
 	return dir
 }
 
-// startDev runs coord dev, where everybody may create the first accounts.
-func startDev(t *testing.T, bin string) *member {
+func freeAddress(t *testing.T) string {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	ln.Close()
-	cmd := exec.CommandContext(t.Context(), filepath.Join(bin, "coord"), "dev", "--memory", "--listen", ln.Addr().String())
+	defer ln.Close()
+	return ln.Addr().String()
+}
+
+// startDev runs coord dev, where everybody may create the first accounts.
+func startDev(t *testing.T, bin string) *member {
+	address := freeAddress(t)
+	cmd := exec.CommandContext(t.Context(), filepath.Join(bin, "coord"), "dev", "--memory", "--listen", address)
 	cmd.Stderr = t.Output()
 	out, _ := cmd.StdoutPipe()
 	if err := cmd.Start(); err != nil {
@@ -53,12 +58,16 @@ func startDev(t *testing.T, bin string) *member {
 	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
 		t.Fatal("coord dev hasn't started: ", err)
 	}
-	wait := exec.Command(cmd.Path, "status", "--wait", "healthy", "--timeout", "1m", "-e", ln.Addr().String())
+	return awaitHealthy(t, bin, address)
+}
+
+func awaitHealthy(t *testing.T, bin, address string) *member {
+	wait := exec.Command(filepath.Join(bin, "coord"), "status", "--wait", "healthy", "--timeout", "1m", "-e", address)
 	wait.Env = []string{"HOME=" + bin}
 	if out, err := wait.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	return &member{t: t, url: "http://" + ln.Addr().String()}
+	return &member{t: t, url: "http://" + address}
 }
 
 func (m *member) open(fragment string) *page { return open(m.t, m.url+"/ui/#"+fragment) }

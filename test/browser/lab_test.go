@@ -22,7 +22,7 @@ var labUpdate = flag.Bool("update-diagrams", false, "write the diagrams of docs/
 // labOpen opens a new lab, below a path as in the console.
 func labOpen(t *testing.T) (*page, *httptest.Server) {
 	l := lab.New()
-	if *screenshots == "" {
+	if *screenshots == "" && !*updatePictures {
 		l.Pace = 0
 	}
 	server := httptest.NewServer(http.StripPrefix("/ui/lab", l))
