@@ -187,7 +187,7 @@ groups:
           summary: "One {{ $labels.op }} in a hundred takes longer than {{ $value | humanizeDuration }}."
           runbook: coord manual runbooks CoordRequestsSlow
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordrequestsslow
-      # Leases don't count here, because many programs let them expire on purpose. The next two alerts cover the leases of services.
+      # Leases don't count here, because many programs let them expire on purpose. The next three alerts cover them.
       - alert: CoordSessionExpiryBurst
         expr: >- # the second counter includes leases, and is only for members of release 0.8, which lack the first
           sum without (instance, kind, reason) (
@@ -200,6 +200,19 @@ groups:
           summary: "More than a fifth of the sessions of {{ $labels.job }} expired within five minutes: locks and leaders move."
           runbook: coord manual runbooks CoordSessionExpiryBurst
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordsessionexpiryburst
+      # Scripts leave leases to expire in bursts, after which the number is back at its usual level, or at
+      # a steady rate. So the number must fall below that level, and more must expire than just before.
+      - alert: CoordLeaseExpiryBurst
+        expr: >- # only a warning, because a batch of long leases that expire on purpose looks the same
+          max without (instance, kind) (coord_sessions{kind="lease"})
+          < 0.8 * max without (instance, kind) (min_over_time(coord_sessions{kind="lease"}[30m] offset 5m))
+          and sum without (instance, kind) (increase(coord_sessions_expired_total{kind="lease"}[5m]))
+          > 10 + 1.5 * sum without (instance, kind) (increase(coord_sessions_expired_total{kind="lease"}[5m] offset 5m))
+        labels: {severity: warning}
+        annotations:
+          summary: "Many leases of {{ $labels.job }} expired within five minutes, and more than a fifth are missing."
+          runbook: coord manual runbooks CoordLeaseExpiryBurst
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordleaseexpiryburst
       - alert: CoordInstanceExpiryBurst
         expr: >-
           sum without (instance) (increase(coord_session_expired_instances_total[5m])) > 10

@@ -129,6 +129,27 @@ tests:
               summary: "More than a fifth of the sessions of coord expired within five minutes: locks and leaders move."
               runbook: coord manual runbooks CoordSessionExpiryBurst
               runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordsessionexpiryburst
+  - name: the leases of 200 workers expire
+    interval: 1m
+    input_series:
+      - {series: 'coord_sessions{job="coord", instance="n1", kind="lease"}', values: "200x40 0x20"}
+      - {series: 'coord_sessions_expired_total{job="coord", instance="n1", kind="lease"}', values: "0x40 200x20"}
+    alert_rule_test:
+      - eval_time: 43m
+        alertname: CoordLeaseExpiryBurst
+        exp_alerts:
+          - exp_labels: {severity: warning, job: coord}
+            exp_annotations:
+              summary: "Many leases of coord expired within five minutes, and more than a fifth are missing."
+              runbook: coord manual runbooks CoordLeaseExpiryBurst
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordleaseexpiryburst
+  - name: a long batch of scripts ends, and its last leases expire
+    interval: 1m
+    input_series:
+      - {series: 'coord_sessions{job="coord", instance="n1", kind="lease"}', values: "120x60 60 0x20"}
+      - {series: 'coord_sessions_expired_total{job="coord", instance="n1", kind="lease"}', values: "0+60x62 3720x19"}
+    promql_expr_test:
+      - {expr: "count_over_time(ALERTS[80m])", eval_time: 80m, exp_samples: []}
   - name: all 40 instances of a service expire with their leases
     interval: 1m
     input_series:

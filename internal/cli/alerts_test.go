@@ -153,6 +153,15 @@ var alertDrills = []struct {
 		d.fires()
 		d.resolves(6)
 	}},
+	{"LeaseExpiryBurst", 1, nil, func(d *scrapedDrill) {
+		d.send("POST", "/v1/leases", `{"name":"worker-1","ttl":"1h"}`)
+		for range 20 {
+			d.send("POST", "/v1/leases", `{"ttl":"37m"}`)
+		}
+		d.pass(39, nil)
+		d.fires()
+		d.resolves(6)
+	}},
 	{"InstanceExpiryBurst ServiceExpired", 3, nil, func(d *scrapedDrill) {
 		register := func(service string, id int, ttl string) {
 			path := fmt.Sprintf("/v1/services/%s/instances/%d", service, id)
@@ -190,7 +199,9 @@ var alertDrills = []struct {
 		d.resolves(6)
 	}},
 	{"LockWaitLong", 1, nil, func(d *scrapedDrill) {
-		d.send("POST", "/v1/locks/nightly?ttl=1h&owner=cron-1", "")
+		var lock struct{ Token string }
+		d.check(json.Unmarshal(d.nodes[0].request("POST", "/v1/locks/nightly?ttl=1h&owner=cron-1", "").Body.Bytes(), &lock))
+		d.runbooks = strings.ReplaceAll(d.runbooks, "--token TOKEN", "--token "+lock.Token)
 		d.queue("nightly", 1)
 		d.pass(17, nil)
 		d.fires()
