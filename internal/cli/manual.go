@@ -55,6 +55,16 @@ var mergedPages = map[string]string{
 	"older-releases#old-names-of-options":           "configuration#old-names-of-options",
 }
 
+// movedSections does the same for the headings and titles that earlier releases had.
+var movedSections = map[string]string{
+	"cli-common-flags":                           "cli",
+	"faq-programs":                               "faq",
+	"faq-questions-that-other-pages-answer":      "faq",
+	"guarantees-exact-guarantees-of-the-recipes": "guarantees",
+	"guarantees-of-the-recipes":                  "guarantees",
+	"python-forks-and-asyncio":                   "python#forks",
+}
+
 // readManual returns the text that the arguments of coord manual select.
 func readManual(args []string) (string, error) {
 	if len(args) == 0 {
@@ -65,6 +75,11 @@ func readManual(args []string) (string, error) {
 	if link, ok := mergedPages[name]; ok {
 		return readManual([]string{cmp.Or(mergedPages[name+"#"+slug(anchor+" "+strings.Join(rest, " "))], link)})
 	}
+	words := strings.Fields(name + " " + anchor + " " + strings.Join(rest, " "))
+	if link, ok := movedSections[slug(strings.Join(words, " "))]; ok {
+		return readManual([]string{link})
+	}
+
 	page, named := readPage(name)
 	if !named {
 		name, rest = pageByTitle(append([]string{file}, rest...))
@@ -83,9 +98,13 @@ func readManual(args []string) (string, error) {
 		return "", noPage(args)
 	}
 	if text == "" {
+		why := "it has " + strings.Join(others, ", ")
+		if matches := searchManual(words); len(matches) > 0 {
+			why += "\n" + listMatches(matches)
+		}
 		return "", &command.Error{
 			Code: command.ExitNotFound, Err: fmt.Errorf("the page %s has no section %q", name, wanted),
-			Why: "it has " + strings.Join(others, ", "), Next: "coord manual " + name,
+			Why: why, Next: "coord manual " + name,
 		}
 	}
 	return text, nil

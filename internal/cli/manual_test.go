@@ -75,6 +75,8 @@ func TestManualTitles(t *testing.T) {
 func TestManualSearch(t *testing.T) {
 	for words, want := range map[string]string{
 		"lost majority": "backup when-the-majority-is-lost",
+		"lost quorum":   "backup when-the-majority-is-lost",
+		"locks renew":   "locks with-curl",
 		"STALE_TOKEN":   "errors stale_token",
 		"lock delay":    "guarantees lock-delays",
 		"gomemlimit":    "limits ",
@@ -86,7 +88,7 @@ func TestManualSearch(t *testing.T) {
 		}
 
 		for _, m := range searchManual([]string{words}) {
-			text := searchable(execute(t.Context(), "", strings.Fields("manual "+m.args)...).out)
+			text := searchable(m.args + " " + execute(t.Context(), "", strings.Fields("manual "+m.args)...).out)
 			for word := range strings.FieldsSeq(words) {
 				if !strings.Contains(text, searchable(word)) {
 					t.Errorf("coord manual %s is listed, but lacks %q", m.args, word)
@@ -113,6 +115,9 @@ func TestManualMergedPages(t *testing.T) {
 		"download":                            "cosign verify-blob",
 		"fencing.md#the-paused-holder":        "## The paused holder",
 		"go-reference Phases of a session":    "`Suspended`",
+		"Guarantees of the recipes":           "## The promises",
+		"python.md#forks-and-asyncio":         "`forked`",
+		"cli Common flags":                    "--fence",
 		"lab":                                 "`stale-read`",
 		"memory":                              "GOMEMLIMIT",
 		"memory When memory is short":         "waited for the garbage collector",

@@ -29,14 +29,19 @@ func noPage(words []string) error {
 		return e
 	}
 
-	e.Why = "these sections mention it:"
+	e.Why = listMatches(matches)
+	return e
+}
+
+func listMatches(matches []manualMatch) string {
+	lines := []string{"these sections match your search:"}
 	for _, m := range matches[:min(len(matches), maxMatches)] {
-		e.Why += "\n  coord manual " + m.args
+		lines = append(lines, "  coord manual "+m.args)
 	}
 	if more := len(matches) - maxMatches; more > 0 {
-		e.Why += fmt.Sprintf("\nand %d more; add another word to narrow the search", more)
+		lines = append(lines, fmt.Sprintf("and %d more; add another word to narrow the search", more))
 	}
-	return e
+	return strings.Join(lines, "\n")
 }
 
 type manualMatch struct {
@@ -45,7 +50,8 @@ type manualMatch struct {
 	mentions  int    // of its rarest word
 }
 
-// searchManual returns the sections that have all the words, the best match first.
+// searchManual returns the sections that have all the words, the best match first. The name of
+// a page counts as a word of each of its sections.
 func searchManual(words []string) (matches []manualMatch) {
 	var terms []string
 	for word := range strings.FieldsSeq(strings.Join(words, " ")) {
@@ -77,7 +83,7 @@ func searchManual(words []string) (matches []manualMatch) {
 var hiddenMarkup = regexp.MustCompile(`\]\([^)\s]*\)|<!--.*?-->`)
 
 func (p passage) match(page string, terms []string) manualMatch {
-	text := searchable(hiddenMarkup.ReplaceAllString(p.text, " "))
+	text := searchable(page + " " + hiddenMarkup.ReplaceAllString(p.text, " "))
 	m := manualMatch{args: page, mentions: len(text)}
 	if p.depth > 1 {
 		m.args += " " + p.anchor

@@ -138,11 +138,12 @@ func freeTokenName(account *spec.Account) string {
 func addAccount(g *command.Globals) *cobra.Command {
 	in, token := spec.AccountSettings{}, tokenFlags{}
 	c := &cobra.Command{
-		Use:     "add ACCOUNT",
-		Short:   "Create an account, and print its first token",
-		Long:    "Create an account, and print its first token, whose name is \"first\". Exit code 4: the account exists.",
-		Example: "  coord accounts add shop > shop.token\n  coord accounts add intern --ttl 720h --rate 100",
-		Args:    positional("name of the account"),
+		Use:   "add ACCOUNT",
+		Short: "Create an account, and print its first token",
+		Long:  "Create an account, and print its first token, whose name is \"first\". Exit code 4: the account exists.",
+		Example: "  coord accounts add shop > shop.new && mv shop.new shop.token\n" +
+			"  coord accounts add intern --ttl 720h --rate 100",
+		Args: positional("name of the account"),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			if err := token.prepare(a); err != nil {
 				return err

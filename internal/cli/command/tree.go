@@ -6,8 +6,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-
-	"github.com/coord-kv/coord/internal/base/suggest"
 )
 
 // suggestCommands returns the commands that a user may have meant by word.
@@ -21,11 +19,10 @@ func suggestCommands(c *cobra.Command, word string) (names []string) {
 		return names
 	}
 
-	// Two edits turn any short word into rm, so drop a name of which no letter would be left.
+	// Two edits turn any short word into rm, so a name must share a letter with the word.
 	c.SuggestionsMinimumDistance = 2
 	return slices.DeleteFunc(c.SuggestionsFor(word), func(name string) bool {
-		typed := strings.ToLower(word)
-		return !strings.HasPrefix(name, typed) && suggest.Nearest(name, []string{typed}) == ""
+		return !strings.ContainsAny(name, strings.ToLower(word))
 	})
 }
 
