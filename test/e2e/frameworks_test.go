@@ -26,6 +26,7 @@ func TestFrameworks(t *testing.T) {
 	}{
 		{"fastapi-blocking", "uvicorn fastapi_blocking:app --port $PORT", playBlockingFastAPI},
 		{"fastapi-async", "uvicorn fastapi_async:app --port $PORT", playServerWithWorkers},
+		{"fastapi-service", "uvicorn fastapi_service:app", playGreeter},
 		{"gunicorn", gunicorn + " --bind 127.0.0.1:$PORT", playGunicorn},
 		{"fastify", "node fastify.mjs", playServerWithWorkers},
 		{"celery", "celery -A celery_tasks worker --concurrency 3 --without-mingle -l info", playCelery},
@@ -85,6 +86,32 @@ func playMailer(r *frameworkRig, command string) {
 		service := r.start(command).awaitOutput("sending hello")
 		service.terminate()
 		service.awaitSuccess()
+	}
+}
+
+func playGreeter(r *frameworkRig, command string) {
+	port := testenv.FreePort(r.t)
+	r.env = append(r.env, fmt.Sprint("UVICORN_PORT=", port))
+
+	for _, greeting := range []string{"hi", "welcome"} {
+		server := r.start(command).awaitOutput("Uvicorn running")
+		if r.start(command).awaitEnd() == nil {
+			r.t.Error("a second copy on the same port has succeeded; want a failure")
+		}
+		instances := r.call("GET", "/v1/services/greeter", "")["instances"].([]any)
+		if len(instances) != 1 || instances[0].(map[string]any)["port"] != float64(port) {
+			r.t.Errorf("the instances are %v; want one with the port %d", instances, port)
+		}
+
+		r.call("PUT", "/v1/config/greeter", `{"values":{"greeting":"`+greeting+`"}}`)
+		r.await("the server says "+greeting, func() bool {
+			url := fmt.Sprint("http://127.0.0.1:", port)
+			_, text, _ := sendWith(r.t.Context(), http.DefaultClient, "GET", url, "", nil)
+			return strings.Contains(text, greeting)
+		})
+
+		server.terminate()
+		server.awaitSuccess()
 	}
 }
 

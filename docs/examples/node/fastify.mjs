@@ -25,6 +25,8 @@ app.setErrorHandler((error, request, reply) => {
     reply.code(500).send("The points may have been added. Check before you try again.");
   } else if (error.code === "lock_held") {
     reply.code(409).send("This user is busy. Try again.");
+  } else if (["denied", "unauthenticated"].includes(error.code)) {
+    reply.code(500).send("No points were added. The server lacks a permission.");
   } else {
     reply.code(503).send("No points were added. Try again later."); // usually an outage
   }

@@ -17,4 +17,6 @@ def explain(error: coordkv.CoordError) -> tuple[str, int]:
         return "The points may have been added. Check before you try again.", 500
     if error.code == "lock_held":
         return "This user is busy. Try again.", 409
+    if error.code in ("denied", "unauthenticated"):
+        return "No points were added. The server lacks a permission.", 500
     return "No points were added. Try again later.", 503  # usually an outage
