@@ -202,12 +202,13 @@ groups:
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordsessionexpiryburst
       # Scripts leave leases to expire in bursts, after which the number is back at its usual level, or at
       # a steady rate. So the number must fall below that level, and more must expire than just before.
+      # The level is no minimum, because a deployment can lower the number for a moment.
       - alert: CoordLeaseExpiryBurst
         expr: >- # only a warning, because a batch of long leases that expire on purpose looks the same
           max without (instance, kind) (coord_sessions{kind="lease"})
-          < 0.8 * max without (instance, kind) (min_over_time(coord_sessions{kind="lease"}[30m] offset 5m))
+          < 0.8 * max without (instance, kind) (quantile_over_time(0.25, coord_sessions{kind="lease"}[30m] offset 5m))
           and sum without (instance, kind) (increase(coord_sessions_expired_total{kind="lease"}[5m]))
-          > 10 + 1.5 * sum without (instance, kind) (increase(coord_sessions_expired_total{kind="lease"}[5m] offset 5m))
+          > 10 + sum without (instance, kind) (increase(coord_sessions_expired_total{kind="lease"}[5m] offset 5m))
         labels: {severity: warning}
         annotations:
           summary: "Many leases of {{ $labels.job }} expired within five minutes, and more than a fifth are missing."

@@ -129,11 +129,11 @@ tests:
               summary: "More than a fifth of the sessions of coord expired within five minutes: locks and leaders move."
               runbook: coord manual runbooks CoordSessionExpiryBurst
               runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordsessionexpiryburst
-  - name: the leases of 200 workers expire
+  - name: the leases of 100 workers expire after a deployment, beside those of scripts
     interval: 1m
     input_series:
-      - {series: 'coord_sessions{job="coord", instance="n1", kind="lease"}', values: "200x40 0x20"}
-      - {series: 'coord_sessions_expired_total{job="coord", instance="n1", kind="lease"}', values: "0x40 200x20"}
+      - {series: 'coord_sessions{job="coord", instance="n1", kind="lease"}', values: "220x19 120 220x19 120x20"}
+      - {series: 'coord_sessions_expired_total{job="coord", instance="n1", kind="lease"}', values: "0+60x40 2560+60x20"}
     alert_rule_test:
       - eval_time: 43m
         alertname: CoordLeaseExpiryBurst

@@ -141,7 +141,7 @@ func addAccount(g *command.Globals) *cobra.Command {
 		Use:   "add ACCOUNT",
 		Short: "Create an account, and print its first token",
 		Long:  "Create an account, and print its first token, whose name is \"first\". Exit code 4: the account exists.",
-		Example: "  coord accounts add shop > shop.new && mv shop.new shop.token\n" +
+		Example: "  umask 077 && coord accounts add shop > shop.new && mv shop.new shop.token\n" +
 			"  coord accounts add intern --ttl 720h --rate 100",
 		Args: positional("name of the account"),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {

@@ -34,7 +34,7 @@ new backup is complete and its checksums match. --timeout limits each wait for t
 If the cluster has lost its majority for good, --data-dir makes the backup from the directory of a stopped member.
 ` + manual.Ref("docs/backup.md#when-the-majority-is-lost") + ` has the steps.`,
 		Example: `  coord backup coord.backup
-  coord backup - | gzip > coord.backup.gz
+  coord backup - | gzip > "coord-$(date +%s).backup.gz"
   coord backup --data-dir /var/lib/coord last.backup`,
 		Args: backupArgs(0),
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {

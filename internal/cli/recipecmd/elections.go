@@ -258,7 +258,7 @@ A leader that hangs is removed after a grace period: its ttl, but at least 15s, 
 plus --grace plus 5s. To remove it sooner, end its session with coord sessions close ID --kill. The history shows
 who has transferred the leadership.
 
-The transfer is forced if one of the two runs a client of release 0.6 or earlier, or if you may not create nodes
+The transfer is forced if one of the two runs a client that can't hand over, or if you may not create nodes
 in the election. The new leader then begins at once, while the old one is still stopping.`,
 		Example: "  coord elections transfer scheduler --to host-2",
 		Args:    recipeName("an election"),

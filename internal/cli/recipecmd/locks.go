@@ -264,7 +264,10 @@ func breakLock(g *command.Globals) *cobra.Command {
 		Long: `Take a lock from its holder. At a terminal, the command asks for confirmation unless -y is given. The next waiter gets
 the lock, with a higher token, and the lock's history says who has broken it. The old holder is told, but may continue for a
 moment: only writes with a fencing token are safe from it. This also ends a lock delay (--delay) or a minimum hold
-(--at-least).`,
+(--at-least).
+
+Without --token, or with the token 0, the command takes the lock from whoever holds it. A second run
+then hits the next holder, so give the token that coord locks show prints.`,
 		Example: "  coord locks break nightly\n  coord locks break nightly --token 41 -y",
 		Args:    recipeName("a lock"),
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
