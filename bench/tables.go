@@ -39,7 +39,7 @@ var (
 		{"cheapest reads a second, 64 clients", "3 members: read 64x1"},
 		{"linearizable reads a second, 64 clients", "3 members: linearizable 64x1"},
 		{"grants a second of one lock, 32 contenders", clusterLock.id},
-		{"the same over HTTP, 12 contenders", httpLock.id},
+		{"grants a second over HTTP, 12 contenders", httpLock.id},
 		{"a change of a service's instance reaches 1,000 watchers", "3 members: event to 1000 connections"},
 		{"pause after the leader's process is killed", medianGap},
 		{"pause after the leader's machine freezes", medianFrozenGap},

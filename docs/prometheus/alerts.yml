@@ -208,7 +208,7 @@ groups:
           max without (instance, kind) (coord_sessions{kind="lease"})
           < 0.8 * max without (instance, kind) (quantile_over_time(0.25, coord_sessions{kind="lease"}[30m] offset 5m))
           and sum without (instance, kind) (increase(coord_sessions_expired_total{kind="lease"}[5m]))
-          > 10 + sum without (instance, kind) (increase(coord_sessions_expired_total{kind="lease"}[5m] offset 5m))
+          > 10 + 1.2 * sum without (instance, kind) (increase(coord_sessions_expired_total{kind="lease"}[5m] offset 5m))
         labels: {severity: warning}
         annotations:
           summary: "Many leases of {{ $labels.job }} expired within five minutes, and more than a fifth are missing."

@@ -147,7 +147,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'coord_sessions{job="coord", instance="n1", kind="lease"}', values: "120x60 60 0x20"}
-      - {series: 'coord_sessions_expired_total{job="coord", instance="n1", kind="lease"}', values: "0+60x62 3720x19"}
+      - {series: 'coord_sessions_expired_total{job="coord", instance="n1", kind="lease"}', values: "0+60x55 3366+66x6 3762x19"}
     promql_expr_test:
       - {expr: "count_over_time(ALERTS[80m])", eval_time: 80m, exp_samples: []}
   - name: all 40 instances of a service expire with their leases

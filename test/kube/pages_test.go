@@ -233,6 +233,7 @@ func TestChart(t *testing.T) {
 
 	t.Log("== another installation on the same volumes")
 	o.run("helm -n coord uninstall coord; kubectl -n coord wait --for=delete pod -l app=coord --timeout=90s")
+	o.run("mv admin.token earlier.token") // the page refuses to overwrite it
 	o.follow(chartPage, "Install")
 	o.expect(shop+" get /shop", "saved")
 	o.expect("coord -e https://"+o.addr("coord", service)+" --cacert ca.crt --token-file admin.token whoami", "user:admin")

@@ -23,7 +23,7 @@ async def work(client: coordkv.aio.Client) -> None:
 
 @asynccontextmanager
 async def lifespan(app: FastAPI) -> AsyncIterator[None]:
-    async with coordkv.aio.Client() as client:  # leaving the block drains
+    async with coordkv.aio.Client() as client:  # leaving the block waits for running jobs
         app.state.coord = client
         workers = asyncio.gather(work(client), work(client))
         yield

@@ -266,7 +266,7 @@ the lock, with a higher token, and the lock's history says who has broken it. Th
 moment: only writes with a fencing token are safe from it. This also ends a lock delay (--delay) or a minimum hold
 (--at-least).
 
-Without --token, or with the token 0, the command takes the lock from whoever holds it. A second run
+Without --token, or with the token 0, the command takes the lock from its first holder. A second run
 then hits the next holder, so give the token that coord locks show prints.`,
 		Example: "  coord locks break nightly\n  coord locks break nightly --token 41 -y",
 		Args:    recipeName("a lock"),
