@@ -51,6 +51,9 @@ func commandsOf(t *testing.T, heading string) (lines []string) {
 	pages := string(orPanic(os.ReadFile("../../docs/kubernetes-manifests.md"))) + string(orPanic(os.ReadFile("../../docs/kubernetes.md")))
 	_, text, _ := strings.Cut(pages, "# "+heading+"\n")
 	text, _, _ = strings.Cut(text, "\n#")
+
+	// A failed command ends the test, so a chain can run as separate commands.
+	text = strings.NewReplacer(" &&\n  kubectl ", "\nkubectl ", " &&\n  mv ", " && mv ").Replace(text)
 	for _, line := range regexp.MustCompile(`(?m)^(kubectl -n coord |\./).*`).FindAllString(text, -1) {
 		lines = append(lines, strings.TrimPrefix(line, "kubectl -n coord "))
 	}
