@@ -113,12 +113,20 @@ func TestSplicedResponses(t *testing.T) {
 
 // TestSlowUploads: frames count as they arrive. More than the share is announced, the neighbour never waits, and all frames complete.
 func TestSlowUploads(t *testing.T) {
-	run(t, smallShares, func(w *world) {
+	// The uploads take turns in an order that the scheduler picks. One by one, they would need
+	// 55 s, and a connection waits for at most two thirds of its session's timeout.
+	const sessionTimeout = 90 * time.Second
+	longSessions := func(c *Config) {
+		smallShares(c)
+		c.SessionMax = sessionTimeout
+	}
+
+	run(t, longSessions, func(w *world) {
 		const clients, size = 10, 300_000
 		request := frame(jute.OpSetData, set("/", make([]byte, size)))
 		done := make(chan error, clients)
 		for range clients {
-			slow := w.resume(zkclient.Session{Timeout: time.Hour})
+			slow := w.resume(zkclient.Session{Timeout: sessionTimeout})
 			go func() {
 				for piece := range slices.Chunk(request, 30_000) {
 					slow.Write(piece)
