@@ -4,6 +4,8 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -146,14 +148,24 @@ func playCelery(r *frameworkRig, command string) {
 	first.awaitSuccess().awaitOutput("succeeded")
 	r.expectReleased()
 
+	// A worker that stops may return a task to the broker although it has run it. So the points
+	// must match the runs, of which there can be more than tasks.
 	second := r.start(command)
+	success := regexp.MustCompile(`\[[0-9a-f-]+\] succeeded`) // with the task's ID
+	runs := func() []string {
+		return success.FindAllString(first.output.String()+second.output.String(), -1)
+	}
 	r.await("all tasks have succeeded", func() bool {
-		return strings.Count(first.output.String()+second.output.String(), "succeeded") >= 20
+		tasks := runs()
+		slices.Sort(tasks)
+		return len(slices.Compact(tasks)) == 20
 	})
 	second.terminate()
 	second.awaitSuccess()
-	if total := r.call("GET", "/v1/nodes/points/7", "")["data"]; total != "20" {
-		r.t.Errorf("20 tasks have added %v points", total)
+
+	want := fmt.Sprint(len(runs()))
+	if total := r.call("GET", "/v1/nodes/points/7", "")["data"]; total != want {
+		r.t.Errorf("%s runs have added %v points; want one each", want, total)
 	}
 }
 
