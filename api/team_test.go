@@ -31,7 +31,7 @@ type teamSetup struct {
 // recipes' own nodes, and no directory exists at first. All responses must be the same.
 func TestScenariosAsTeam(t *testing.T) {
 	setups := map[string]teamSetup{"keys": {keys: true}}
-	if !testenv.Sample() {
+	if !testenv.Sample(t) {
 		setups["prefix"] = teamSetup{prefix: true, quotas: true}
 		setups["paths"] = teamSetup{paths: true, keys: true}
 	}

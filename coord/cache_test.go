@@ -138,7 +138,7 @@ func (m *treeModel) at(z coord.Zxid) contents {
 // gets exactly the differences, AsOf promises nothing wrong, and the Cache ends up with the last state.
 func TestCacheAgainstModel(t *testing.T) {
 	testenv.Long(t)
-	for seed := range clustertest.Seeds(2) {
+	for seed := range clustertest.Seeds(t, 2) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			clustertest.Run(t, 3, func(w *clustertest.World) { cacheAgainstModel(w, seed) })
 		})

@@ -120,7 +120,7 @@ func grow(t *testing.T, next growth, size int64) *machine {
 // checkSize compares the count with the heap, both of a state that has grown and of one that was loaded.
 func checkSize(t *testing.T, next growth) {
 	size := int64(3 << 20)
-	if testenv.Sample() {
+	if testenv.Sample(t) {
 		size /= 3
 	}
 	before := heap()

@@ -321,7 +321,7 @@ func TestHiddenValue(t *testing.T) {
 // newest one in the end.
 func TestFaults(t *testing.T) {
 	testenv.Long(t)
-	for seed := range clustertest.Seeds(4) {
+	for seed := range clustertest.Seeds(t, 4) {
 		inBubble(t, 3, func(t *testing.T, cluster *coordtest.Cluster) { playFaults(t, cluster, rand.New(rand.NewPCG(seed, 0))) })
 	}
 }

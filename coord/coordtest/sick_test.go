@@ -21,7 +21,7 @@ import (
 func TestLockOutlastsSickMember(t *testing.T) {
 	testenv.Long(t)
 	phases := []time.Duration{2900 * time.Millisecond, 100 * time.Millisecond} // from a keep-alive to the fault
-	if testenv.Sample() {
+	if testenv.Sample(t) {
 		phases = phases[:1]
 	}
 	for _, fault := range []string{"stalled disk", "cut off", "frozen"} {

@@ -22,7 +22,7 @@ import (
 // watch has ended up with them.
 func TestNoGhosts(t *testing.T) {
 	testenv.Long(t)
-	for seed := range clustertest.Seeds(4) {
+	for seed := range clustertest.Seeds(t, 4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inBubble(t, 3, func(t *testing.T, cluster *coordtest.Cluster) { playFaults(t, cluster, seed) })
 		})

@@ -316,7 +316,7 @@ func TestCampaignOverFaults(t *testing.T) {
 // TestRandomFaults: the checks above hold while programs lead and resign, and members fail at random.
 func TestRandomFaults(t *testing.T) {
 	testenv.Long(t)
-	for seed := range clustertest.Seeds(3) {
+	for seed := range clustertest.Seeds(t, 3) {
 		clustertest.Run(t, 3, func(w *clustertest.World) {
 			runTrial(w, func(a *trial) { playFaults(a, rand.New(rand.NewPCG(seed, 0))) })
 		})

@@ -208,7 +208,7 @@ func TestFileReachesProgram(t *testing.T) {
 	defer client.Close()
 
 	seeds := uint64(40)
-	if testenv.Sample() {
+	if testenv.Sample(t) {
 		seeds = 3
 	}
 	for seed := range seeds {

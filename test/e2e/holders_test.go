@@ -61,7 +61,7 @@ const (
 // TestHolders plays the row of the commands in the table of package holders. Each column has its
 // own cluster, in which the holders of all kinds suffer the same fault.
 func TestHolders(t *testing.T) {
-	if testenv.Sample() { // the whole table needs the machine for itself
+	if testenv.Sample(t) { // the whole table needs the machine for itself
 		t.Parallel()
 	}
 
@@ -90,7 +90,7 @@ func (table holderTable) playColumn(t *testing.T, ending holders.Ending, startin
 		t.Skip(table.without[ending.Name])
 	case fault.strike == nil:
 		t.Fatal("the column has neither a case nor a reason why it doesn't apply")
-	case testenv.Sample() && ending.Name != "program is cancelled":
+	case testenv.Sample(t) && ending.Name != "program is cancelled":
 		t.Skip("the column isn't in the sample")
 	}
 

@@ -83,7 +83,7 @@ func cells() (table []cell) {
 
 func TestTable(t *testing.T) {
 	oneIn := uint32(20)
-	if testenv.Sample() {
+	if testenv.Sample(t) {
 		oneIn = 160
 	}
 	for _, x := range cells() {

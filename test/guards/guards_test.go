@@ -49,7 +49,7 @@ func TestGuards(t *testing.T) {
 
 	rows, cells := 0, 0
 	for i, x := range writes {
-		if testenv.Sample() && i%8 != 0 {
+		if testenv.Sample(t) && i%8 != 0 {
 			continue
 		}
 		t.Run(x.name, func(t *testing.T) {

@@ -45,7 +45,7 @@ var bursts = []burst{
 func TestPromiseBursts(t *testing.T) {
 	for _, fault := range bursts {
 		for _, target := range targets[:2] {
-			if target == "follower" && testenv.Sample() {
+			if target == "follower" && testenv.Sample(t) {
 				continue
 			}
 			eachSeed(t, fault.name+"/"+target, *trials, func(t *testing.T, seed uint64) {

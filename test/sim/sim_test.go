@@ -33,7 +33,7 @@ func TestSeeds(t *testing.T) {
 		return
 	}
 	n := *seeds
-	if testenv.Sample() {
+	if testenv.Sample(t) {
 		n = 1
 	}
 	var sum Counters

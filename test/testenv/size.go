@@ -31,6 +31,13 @@ func Long(t testing.TB) {
 
 // Sample reports whether a test with many seeds or cases should run only a few: where [Long] would skip it, and with the race
 // detector, which makes them ten times slower.
-func Sample() bool { return quick() || raceDetector }
+func Sample(t testing.TB) bool {
+	if !quick() && !raceDetector {
+		return false
+	}
+
+	t.Attr("size", "sample") // so that CI runs the test again in full; see tools/testaudit
+	return true
+}
 
 func quick() bool { return testing.Short() || flag.Lookup("test.run").Value.String() == "" }

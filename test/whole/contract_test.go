@@ -28,7 +28,7 @@ func TestContract(t *testing.T) {
 	} {
 		if given("seeds") {
 			s.seeds = *seeds
-		} else if testenv.Sample() {
+		} else if testenv.Sample(t) {
 			s.seeds /= 10
 		}
 		t.Run(s.name, func(t *testing.T) {

@@ -29,7 +29,7 @@ func TestHolders(t *testing.T) {
 		if !known {
 			t.Fatalf("the column %q has no entry in causes", e.Name)
 		}
-		if c.strike == nil || (testenv.Sample() && !slices.Contains(sample, e.Name)) {
+		if c.strike == nil || (testenv.Sample(t) && !slices.Contains(sample, e.Name)) {
 			continue
 		}
 

@@ -72,8 +72,8 @@ func Must[T any](v T, err error) T {
 }
 
 // Seeds returns the number of random runs in a test: n, or 1 in a sample.
-func Seeds(n uint64) uint64 {
-	if testenv.Sample() {
+func Seeds(t testing.TB, n uint64) uint64 {
+	if testenv.Sample(t) {
 		return 1
 	}
 	return n

@@ -129,7 +129,7 @@ func (s *secrets) shown(account string) map[string]string {
 func TestSecrets(t *testing.T) {
 	var shown, withheld int
 	seeds := uint64(60)
-	if testenv.Sample() {
+	if testenv.Sample(t) {
 		seeds = 10
 	}
 	for seed := range seeds {

@@ -14,7 +14,7 @@ import (
 // next start must find everything that was acknowledged, and may find the first part of the rest.
 func TestCrashAtEveryOperation(t *testing.T) {
 	seeds := 6
-	if testenv.Sample() {
+	if testenv.Sample(t) {
 		seeds = 1
 	}
 

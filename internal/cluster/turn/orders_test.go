@@ -24,7 +24,7 @@ func TestAllOrders(t *testing.T) {
 	switch {
 	case *allOrders:
 		sizes = []size{{5, detail{}}, {4, detail{maxOverlaps: 1, lag: true}}, {3, detail{maxOverlaps: 4, lag: true}}}
-	case testenv.Sample():
+	case testenv.Sample(t):
 		sizes = []size{{3, detail{maxOverlaps: 1, lag: true}}}
 	}
 	for _, s := range sizes {

@@ -57,7 +57,7 @@ func (p *play) said(words string) bool {
 // small transactions. It is killed and started again, and may run twice at once. A recipe starts its programs and returns its checker.
 func TestSeeds(t *testing.T) {
 	runs := *seeds
-	if testenv.Sample() {
+	if testenv.Sample(t) {
 		runs /= 10
 	}
 	for root, start := range map[string]func(*play) (check func()){

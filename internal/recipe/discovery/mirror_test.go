@@ -69,7 +69,7 @@ var allFollowed = []followed{
 // read returns at its position, and the last result is the newest state.
 func TestFollowersEqualReads(t *testing.T) {
 	n := *seeds
-	if testenv.Sample() {
+	if testenv.Sample(t) {
 		n = min(n, 30)
 	}
 	played := []uint64{606} // has a rare ACL that hides the nodes of a recipe, but doesn't end the follower

@@ -151,7 +151,7 @@ func explore(t *testing.T, l limits, accident string) int {
 // TestAllOrders lets each accident happen at every point of any number of commands. With -all-orders, the servers also take their
 // steps in any order, and any command follows the accident.
 func TestAllOrders(t *testing.T) {
-	if testenv.Sample() {
+	if testenv.Sample(t) {
 		t.Skip("the test takes too long for -short and the race detector")
 	}
 	total := 0
@@ -177,7 +177,7 @@ func TestRandomOrders(t *testing.T) {
 	all := beginnings()
 	starts := slices.Sorted(maps.Keys(all))
 	n := *seeds
-	if testenv.Sample() {
+	if testenv.Sample(t) {
 		n /= 20
 	}
 	for seed := *firstSeed; seed < *firstSeed+n; seed++ {
