@@ -1,4 +1,4 @@
-module github.com/coord-kv/coord/browser
+module github.com/coord-kv/coord/test/browser
 
 go 1.26.0
 

@@ -87,7 +87,7 @@ func (table holderTable) playColumn(t *testing.T, ending holders.Ending, startin
 	}
 	switch {
 	case table.without[ending.Name] != "":
-		t.Skip(table.without[ending.Name])
+		t.Skip("the column doesn't apply:", table.without[ending.Name])
 	case fault.strike == nil:
 		t.Fatal("the column has neither a case nor a reason why it doesn't apply")
 	case testenv.Sample(t) && ending.Name != "program is cancelled":
