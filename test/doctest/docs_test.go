@@ -37,10 +37,10 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	binDir = dir
-	build := exec.Command("go", "build", "-o", filepath.Join(dir, "coord"), "github.com/coord-kv/coord/cmd/coord")
-	build.Stderr = os.Stderr
 	code := 1
-	if err := build.Run(); err == nil {
+	if err := testenv.Build("cmd/coord", filepath.Join(dir, "coord")); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+	} else {
 		code = m.Run()
 	}
 	os.RemoveAll(dir)
@@ -55,13 +55,17 @@ var firstPages = []string{"README.md", "getting-started.md"}
 
 // TestExamples runs the examples of every page.
 func TestExamples(t *testing.T) {
+	t.Parallel()
 	testenv.NeedPrograms(t, "curl", "gzip", "gunzip")
 	for _, name := range pages(t, "README.md", "docs/*.md", "docs/internals/*.md") {
 		t.Run(strings.TrimPrefix(strings.TrimPrefix(name, root+"/"), "docs/"), func(t *testing.T) {
+			// The tutorial waits for an expiry, and the other tests run meanwhile. As a parallel
+			// subtest, it would begin after them.
 			if !slices.Contains(firstPages, filepath.Base(name)) {
 				testenv.Long(t)
+				t.Parallel()
 			}
-			t.Parallel()
+
 			p := &page{t: t, dir: t.TempDir(), notes: t.TempDir(), ports: map[string]int{}}
 			for _, b := range blocks(readPage(t, name)) {
 				if b.mark == practice {

@@ -13,14 +13,20 @@ import (
 
 // TestMessagesNameNoFiles: a user of a package or the image has no docs/. So messages and help texts use manual.Ref.
 func TestMessagesNameNoFiles(t *testing.T) {
+	t.Parallel()
 	product := regexp.MustCompile(`^` + regexp.QuoteMeta(root) + `/(api|cmd|coord|fsm|internal|op|session|watch)/.*\.go$`)
 	page := regexp.MustCompile(`[\w-]/[\w-]+\.md\b`)
 	for _, file := range sourceFiles(t) {
 		if !product.MatchString(filepath.ToSlash(file)) || strings.HasSuffix(file, "_test.go") {
 			continue
 		}
+		text := readPage(t, file)
+		if !strings.Contains(text, ".md") {
+			continue
+		}
+
 		positions := token.NewFileSet()
-		parsed, err := parser.ParseFile(positions, file, nil, parser.SkipObjectResolution)
+		parsed, err := parser.ParseFile(positions, file, text, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -117,6 +123,7 @@ var namedByReleases = map[string][]string{
 
 // TestPagesNamedByReleases: what a release points to still leads to the right text.
 func TestPagesNamedByReleases(t *testing.T) {
+	t.Parallel()
 	for link, words := range namedByReleases {
 		text := strings.ToLower(printManual(t, "docs/"+link))
 		for _, word := range words {
@@ -129,6 +136,7 @@ func TestPagesNamedByReleases(t *testing.T) {
 
 // TestManualInShippedFiles: each coord manual that alerts, the chart and other shipped files name prints a text.
 func TestManualInShippedFiles(t *testing.T) {
+	t.Parallel()
 	command := regexp.MustCompile("[`\"]coord manual ([\\w -]+)[`\"]")
 	found := 0
 	for _, file := range sourceFiles(t) {

@@ -64,6 +64,7 @@ func TestPagesNamedElsewhere(t *testing.T) {
 
 // TestNoCommitHashes: a page describes the product as it is, and not as it was at some commit.
 func TestNoCommitHashes(t *testing.T) {
+	t.Parallel()
 	hash := regexp.MustCompile(`^([0-9a-f]{7,12}|[0-9a-f]{40})$`)
 	word := regexp.MustCompile(`\w+(\.\w+)*`) // a host name is one word
 	for _, page := range pages(t, docs...) {
@@ -77,6 +78,7 @@ func TestNoCommitHashes(t *testing.T) {
 
 // TestNoOldReleases: only the pages on upgrades and compatibility say what other releases do.
 func TestNoOldReleases(t *testing.T) {
+	t.Parallel()
 	remark := regexp.MustCompile(`(?i)releases?\s+(up to |before )?0\.\d|state\s+version\s+\d`)
 	for _, page := range pages(t, "docs/*.md", "clients/*/README.md") {
 		if name := filepath.Base(page); name == "upgrading.md" || name == "compatibility.md" {

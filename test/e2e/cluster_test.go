@@ -36,9 +36,7 @@ func TestMain(m *testing.M) {
 	binary = *fleetProgram
 	if binary == "" {
 		binary = filepath.Join(dir, "coord")
-		build := exec.Command("go", "build", "-o", binary, "github.com/coord-kv/coord/cmd/coord")
-		build.Stderr = os.Stderr
-		if err := build.Run(); err != nil {
+		if err := testenv.Build("cmd/coord", binary); err != nil {
 			panic(err)
 		}
 	}

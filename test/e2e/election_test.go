@@ -106,9 +106,8 @@ func TestElectionExample(t *testing.T) {
 	t.Parallel()
 	env := []string{"COORD_ENDPOINTS=" + startDev(t)}
 	example := filepath.Join(t.TempDir(), "election")
-	build := exec.Command("go", "build", "-o", example, "github.com/coord-kv/coord/docs/examples/election")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	if err := testenv.Build("docs/examples/election", example); err != nil {
+		t.Fatal(err)
 	}
 	out, err := exec.Command(example, "a").CombinedOutput()
 	if e, ok := errors.AsType[*exec.ExitError](err); !ok || e.ExitCode() != 2 || !strings.Contains(string(out), `unexpected argument "a"`) {

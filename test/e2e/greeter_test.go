@@ -3,7 +3,6 @@ package e2e
 import (
 	"encoding/json"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -23,8 +22,8 @@ type greeter struct {
 func newGreeter(t *testing.T, env ...string) *greeter {
 	dir := t.TempDir()
 	g := &greeter{t, dir, filepath.Join(dir, "service"), env}
-	if out, err := exec.Command("go", "build", "-o", g.binary, "github.com/coord-kv/coord/docs/examples/service").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	if err := testenv.Build("docs/examples/service", g.binary); err != nil {
+		t.Fatal(err)
 	}
 	return g
 }
