@@ -84,7 +84,7 @@ func cells() (table []cell) {
 func TestTable(t *testing.T) {
 	oneIn := uint32(20)
 	if testenv.Sample(t) {
-		oneIn = 160
+		oneIn = 640
 	}
 	for _, x := range cells() {
 		if *all || crc32.ChecksumIEEE([]byte(x.String()))%oneIn == 0 {

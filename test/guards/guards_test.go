@@ -47,9 +47,10 @@ func TestGuards(t *testing.T) {
 	testenv.HideSettings(t.TempDir())
 	writes := slices.Concat(routeWrites(t), operationWrites(t), messageWrites(t), goWrites(t), commandWrites(t))
 
+	sample := testenv.Sample(t)
 	rows, cells := 0, 0
 	for i, x := range writes {
-		if testenv.Sample(t) && i%8 != 0 {
+		if sample && i%24 != 0 {
 			continue
 		}
 		t.Run(x.name, func(t *testing.T) {
