@@ -39,6 +39,10 @@ func TestAddressFaults(t *testing.T) {
 			// Clients are promised nothing without a quorum, which a busy machine can take away.
 			if len(s.complaints) > 0 && s.starved.Load() {
 				fmt.Printf("%s: the healthy members didn't serve for %v; repeating it alone\n", s.fault, starvation)
+				for _, complaint := range s.complaints {
+					fmt.Println("not counted:", complaint)
+				}
+
 				s = startScene(t, s.fault)
 				playScenes([]*addressScene{s}, dns)
 			}
