@@ -33,7 +33,7 @@ func (p *process) admin(t *testing.T, args ...string) string {
 
 // startClosed starts one member with these variables. ops is its administrator, and shop may write /shop.
 func startClosed(t *testing.T, env ...string) (c *cluster, p *process, ops, shop string) {
-	c = (&cluster{t: t, env: env}).startMembers(t, 1)
+	c = (&cluster{t: t, env: append(env, smallSegments)}).startMembers(t, 1)
 	p = c.members[0]
 	ops, shop = p.admin(t, "accounts", "add", "ops"), p.admin(t, "accounts", "add", "shop")
 	p.admin(t, "rules", "set", "/", "ops=admin")

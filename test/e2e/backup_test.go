@@ -37,7 +37,7 @@ func (c *cluster) joinEmpty(members ...*process) {
 func TestRestore(t *testing.T) {
 	t.Parallel()
 	ca, file := newCA(t), filepath.Join(t.TempDir(), "b")
-	c := (&cluster{t: t, prepare: func(p *process) {
+	c := (&cluster{t: t, env: []string{smallSegments}, prepare: func(p *process) {
 		p.flags, p.https = []string{"--tls-dir", filepath.Join(ca, p.name)}, httpsClient(clientConfig(ca))
 	}}).startMembers(t, 3)
 	n1 := c.members[0]

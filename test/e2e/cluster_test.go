@@ -87,6 +87,9 @@ func startSteadyCluster(t *testing.T, n int) *cluster {
 
 var steady = []string{"COORD_TICK=100ms", "COORD_ELECTION_TIMEOUT=10s"}
 
+// smallSegments makes a restart cheap: it reads the whole log file, even if that is nearly empty.
+const smallSegments = "COORD_SEGMENT_SIZE=1MiB"
+
 func (c *cluster) startMembers(t *testing.T, n int) *cluster {
 	var list []string
 	for range n {

@@ -20,6 +20,7 @@ import (
 // Dockerfile and with loopback addresses instead of those of containers. They must become a healthy cluster, pass their
 // health checks, and stop when they get a signal.
 func TestComposeFile(t *testing.T) {
+	t.Parallel()
 	services, env := readComposeFile(t)
 	c := &cluster{t: t}
 	place := map[string]string{} // maps addresses in containers to those on this machine

@@ -12,18 +12,25 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestKillLosesNothing kills members at random moments, one at a time, while clients write and a watch follows.
 // Afterwards, each acknowledged write must exist on every member, with the zxid that its client received. The watch
 // must have seen each write once, and in order.
 func TestKillLosesNothing(t *testing.T) {
+	t.Parallel()
 	for _, n := range []int{1, 3} {
 		t.Run(fmt.Sprintf("%d members", n), func(t *testing.T) {
 			t.Parallel()
-			c := startCluster(t, n)
-			rounds := 8
-			w := newWorkload(c)
+			c, rounds := &cluster{t: t}, 8
+			if testenv.Sample(t) {
+				rounds = 3
+				c.env = []string{smallSegments}
+			}
+
+			w := newWorkload(c.startMembers(t, n))
 			w.run(rounds)
 			w.check()
 		})
@@ -77,7 +84,7 @@ func (w *workload) run(rounds int) {
 
 // progress waits until some more writes are acknowledged.
 func (w *workload) progress() {
-	const enough = 10
+	const enough = 20
 	acked := func() int {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -87,6 +94,9 @@ func (w *workload) progress() {
 		w.pause(time.Millisecond)
 	}
 }
+
+// afterFailure keeps the clients from spinning while a member is down.
+const afterFailure = 2 * time.Millisecond
 
 // pause waits for other processes. No check depends on the duration.
 func (w *workload) pause(d time.Duration) { <-time.After(d) }
@@ -103,6 +113,8 @@ func (w *workload) write(client int) {
 			w.mu.Lock()
 			w.acked[path] = header.Get("Coord-Zxid")
 			w.mu.Unlock()
+		} else {
+			w.pause(afterFailure)
 		}
 	}
 }
@@ -112,6 +124,7 @@ func (w *workload) watch() {
 	last := "0"
 	for i := 0; w.ctx.Err() == nil; i++ {
 		last = w.follow(w.ctx, w.c.members[i%len(w.c.members)], last, "")
+		w.pause(afterFailure)
 	}
 	// The last write marks the end of the comparison. Writes whose connection was lost may still take effect after it.
 	p := w.c.members[0]

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // nodes returns n nodes below dir, whose paths have that many bytes.
@@ -80,7 +81,11 @@ var limitTests = []struct {
 func TestLimitsOnAllPorts(t *testing.T) {
 	for _, test := range limitTests {
 		t.Run(test.name, func(t *testing.T) {
+			if test.name != "request_bytes" && test.name != "txn_ops" { // these two need little data
+				testenv.Long(t)
+			}
 			t.Parallel()
+
 			c := (&cluster{t: t, env: []string{"GOMEMLIMIT=160MiB", "COORD_MAX_DATA=1GiB"}, prepare: withZooKeeperPort(t)}).startMembers(t, 1)
 			if test.limits != "" {
 				c.members[0].must(t, "PUT", "/v1/cluster/limits", test.limits, nil)

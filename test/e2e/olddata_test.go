@@ -33,8 +33,13 @@ var writeOldData = flag.String("write-old-data", "", "`version` of the release t
 // TestOldData opens a data directory of each release, and restores its backup. The directory has all kinds of records in
 // its checkpoint, and again in the log after it.
 func TestOldData(t *testing.T) {
+	t.Parallel()
 	for _, r := range releases {
 		t.Run(r.version, func(t *testing.T) {
+			if r.version != testenv.LastRelease {
+				testenv.Long(t)
+			}
+
 			if *writeOldData == r.version {
 				recordOldData(t, r)
 			}

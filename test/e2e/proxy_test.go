@@ -11,6 +11,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestProxies runs the configurations of the manual with the real programs, and the usual ones that decode URLs. Behind each, a lock
@@ -34,6 +35,9 @@ func TestProxies(t *testing.T) {
 		}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
+			if test.decodes {
+				testenv.Long(t)
+			}
 			needProxy(t, test.program)
 			t.Parallel()
 			c := startCluster(t, 1)

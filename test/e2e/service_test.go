@@ -139,6 +139,10 @@ func TestRefusedDirectories(t *testing.T) {
 		{"not mounted yet", "n1", mountPoint, "chmod 700", 1},
 	} {
 		t.Run(test.what, func(t *testing.T) {
+			if test.dir == used.dir { // the member first waits for the other process to end
+				testenv.Long(t)
+			}
+
 			out, code := serveAlone(t, test.name, test.dir)
 			if code != test.code || !strings.Contains(out, test.want) {
 				t.Errorf("exit code %d, output:\n%s\nwant %d and %q", code, out, test.code, test.want)

@@ -43,7 +43,7 @@ func TestStandby(t *testing.T) {
 	}
 	server := start("sh", "-c", "read line", "org.apache.zookeeper.server.ZooKeeperServerMain", config)
 
-	c := &cluster{t: t, prepare: withZooKeeperPort(t)}
+	c := &cluster{t: t, env: []string{smallSegments}, prepare: withZooKeeperPort(t)}
 	p := c.add(t)
 	address := p.flags[slices.Index(p.flags, "--zk-listen")+1]
 	run := func(code int, want string, args ...string) {

@@ -42,7 +42,7 @@ func (m *teams) seesOnlyItsOwn(urls ...string) {
 func TestPrefixRules(t *testing.T) {
 	t.Parallel()
 	dnsAddr := testenv.FreeAddr(t)
-	env := []string{"COORD_DNS_LISTEN=" + dnsAddr, "COORD_JOURNAL_SIZE=64MiB"}
+	env := []string{"COORD_DNS_LISTEN=" + dnsAddr, "COORD_JOURNAL_SIZE=64MiB", smallSegments}
 	c := (&cluster{t: t, env: env, prepare: withZooKeeperPort(t)}).startMembers(t, 1)
 	m := &teams{c.members[0], t, map[string]string{}}
 	m.admin(t, "accounts", "add", "ops")

@@ -24,6 +24,7 @@ const (
 // TestZooKeeperHolders: a member fails below the holders of locks. Each holder is disconnected before its lock is free for
 // another client. The holders have begun one after the other, so the fault meets each at another moment between two keep-alives.
 func TestZooKeeperHolders(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	for _, role := range []string{"leader", "follower"} {
 		choose := func(c *cluster) *process {
