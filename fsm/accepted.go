@@ -6,6 +6,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
@@ -24,12 +25,8 @@ const (
 	maxConsumers = 100_000
 	// maxNeighbours is the number of directories in which the item of a claim is looked for.
 	maxNeighbours = 64
-	// maxCounts is the highest count of a latch.
-	maxCounts = 100_000
 	// maxInstance is the size of the largest instance of a service, with the longest reasons for its status.
 	maxInstance = 12 << 10
-
-	failedDir = "/failed"
 )
 
 // recordPurpose returns the purpose of writing the node n at path, or Adds if it is no such record. scope is the subtree that
@@ -118,14 +115,14 @@ func (e *effect) recordsAttempt(path string) bool {
 // configuresQueue reports whether the node at path has the limits of an existing queue, or is its directory of failed items.
 func (e *effect) configuresQueue(path string) bool {
 	queue, rest := splitQueue(path)
-	return queue != "" && (rest == "" || rest == failedDir) && e.had(queue+queuenode.Items)
+	return queue != "" && (rest == "" || rest == queuenode.Failed) && e.had(queue+queuenode.Items)
 }
 
 // isFailedItem reports whether n is an item that was moved to the failed ones within scope, or the note below it. The quota of
 // the failed items themselves therefore applies: the queue then keeps the item.
 func (e *effect) isFailedItem(path string, n *node, scope string) bool {
 	queue, rest := splitQueue(path)
-	id, failed := strings.CutPrefix(rest, failedDir+"/")
+	id, failed := strings.CutPrefix(rest, queuenode.Failed+"/")
 	if !failed || !op.Within(queue, scope) {
 		return false
 	}
@@ -171,9 +168,9 @@ func (e *effect) opensBarrier(path string) bool {
 			return false
 		}
 		count, err := strconv.ParseInt(string(old.bytes()), 10, 64)
-		return err == nil && int64(now.children()) <= min(count, maxCounts)
-	case "/double-barriers":
-		return op.Base(path) == "ready" && e.had(dir+"/members")
+		return err == nil && int64(now.children()) <= min(count, recipenode.MaxLatchCount)
+	case recipenode.DoublesDir:
+		return op.Base(path) == recipenode.Ready && e.had(op.Join(dir, recipenode.Members))
 	}
 	return false
 }
@@ -181,11 +178,11 @@ func (e *effect) opensBarrier(path string) bool {
 // endsRun reports whether the node at path has the result of a job's run, which the effect ends.
 func (e *effect) endsRun(path string) bool {
 	dir := op.Parent(path)
-	if e.m.stateVersion < stateversion.HardQuotas || op.Parent(dir) != "/once" || op.Base(path) != "last" {
+	if e.m.stateVersion < stateversion.HardQuotas || op.Parent(dir) != recipenode.OnceDir || op.Base(path) != recipenode.Last {
 		return false
 	}
-	run, ran := e.before.nodes.Get(dir + "/run")
-	_, runs := e.m.nodes.Get(dir + "/run")
+	run, ran := e.before.nodes.Get(op.Join(dir, recipenode.Run))
+	_, runs := e.m.nodes.Get(op.Join(dir, recipenode.Run))
 	return ran && !runs && run.kind == op.Ephemeral
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
@@ -22,15 +23,7 @@ import (
 // A recipe's request is recognised by its form, so that this also works with the Go clients of
 // earlier releases. Decisions depend on these forms, so a change needs a new state version.
 
-const (
-	onceDir      = "/once"
-	doublesDir   = "/double-barriers"
-	overridesDir = locknode.HistoryDir + "/services"
-
-	// The nodes of a double barrier.
-	membersName = "members"
-	readyName   = "ready"
-)
+const overridesDir = locknode.HistoryDir + "/services"
 
 // byRecipe reports whether x is a step of a recipe. path has its sequence number.
 func (m *machine) byRecipe(c *caller, x *op.Create, path string) bool {
@@ -49,7 +42,7 @@ func (m *machine) byRecipe(c *caller, x *op.Create, path string) bool {
 	case op.Persistent:
 		return x.Replace && op.Parent(op.Parent(path)) == overridesDir
 	case op.Ephemeral:
-		return barrierOf(op.Parent(path), membersName) != ""
+		return barrierOf(op.Parent(path), recipenode.Members) != ""
 	case op.TTL:
 		return locknode.IsRecord(path, x.TTL)
 	}
@@ -66,7 +59,7 @@ func (m *machine) byRecipe(c *caller, x *op.Create, path string) bool {
 func inRecipeDirectory(path string) bool {
 	name := strings.TrimSuffix(op.Base(path), ".waits")
 	ofLock := name == locknode.MinHold || locknode.Family(name) != "" || locknode.Slots(name) > 0
-	return ofLock || op.Within(path, onceDir) || op.Within(path, doublesDir)
+	return ofLock || op.Within(path, recipenode.OnceDir) || op.Within(path, recipenode.DoublesDir)
 }
 
 func ensuresDirectory(x *op.Create) bool { return x.Parents && x.Replace && len(x.Data) == 0 }
@@ -80,16 +73,16 @@ func (m *machine) createsImplicit(c *caller, x *op.Create) bool {
 		return false
 	case x.Kind != op.Persistent, x.Sequence, len(x.ACL) > 0:
 		return false
-	case barrierOf(x.Path, readyName) != "":
-		members, ok := m.nodes.Get(op.Join(op.Parent(x.Path), membersName))
+	case barrierOf(x.Path, recipenode.Ready) != "":
+		members, ok := m.nodes.Get(op.Join(op.Parent(x.Path), recipenode.Members))
 		return ok && members.children() > 0
 	}
-	return op.Parent(x.Path) == onceDir && ensuresDirectory(x)
+	return op.Parent(x.Path) == recipenode.OnceDir && ensuresDirectory(x)
 }
 
 // barrierOf returns the double barrier whose node of that name is at path, or "".
 func barrierOf(path, name string) string {
-	if dir := op.Parent(path); op.Base(path) == name && op.Parent(dir) == doublesDir {
+	if dir := op.Parent(path); op.Base(path) == name && op.Parent(dir) == recipenode.DoublesDir {
 		return dir
 	}
 	return ""

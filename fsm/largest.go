@@ -132,7 +132,7 @@ func (s *state) largestIn(path string, auth []op.Identity, measure func(nodes, b
 func (s *state) recipeUse(path string, size int64, sizeOf func(string) int64) (u room.Use, ok bool) {
 	queue, rest := splitQueue(path)
 	switch {
-	case strings.HasPrefix(rest, failedDir), queue == path && sizeOf(queue+failedDir) > size/2:
+	case strings.HasPrefix(rest, queuenode.Failed), queue == path && sizeOf(queue+queuenode.Failed) > size/2:
 		return room.Use{Kind: room.FailedItems, Path: queue}, true
 	case queue != "" && s.mostlyDelayed(queue):
 		return room.Use{Kind: room.DelayedItems, Path: queue}, true

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
@@ -34,13 +35,13 @@ func (s *state) inUse(n *node) bool {
 		return s.takesPart(locknode.SessionOf(n.bytes()), op.Parent(path)[len(locknode.HistoryDir):])
 	}
 
-	if barrier := barrierOf(path, readyName); barrier != "" {
-		members, ok := s.nodes.Get(op.Join(barrier, membersName))
+	if barrier := barrierOf(path, recipenode.Ready); barrier != "" {
+		members, ok := s.nodes.Get(op.Join(barrier, recipenode.Members))
 		return ok && members.children() > 0
 	}
 	// Clients of the first release can end a round only by deleting both.
-	if barrier := barrierOf(path, membersName); barrier != "" {
-		_, begun := s.nodes.Get(op.Join(barrier, readyName))
+	if barrier := barrierOf(path, recipenode.Members); barrier != "" {
+		_, begun := s.nodes.Get(op.Join(barrier, recipenode.Ready))
 		return begun
 	}
 	return false

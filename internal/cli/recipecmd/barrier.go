@@ -14,6 +14,7 @@ import (
 	"github.com/coord-kv/coord/internal/cli/child"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	algorithm "github.com/coord-kv/coord/internal/recipe/barrier"
 	"github.com/coord-kv/coord/op"
 )
@@ -96,7 +97,9 @@ func removedFrom(ctx context.Context, s *coord.Session, name string, count int) 
 	return d.Lost(ctx)
 }
 
-func membersOf(barrier string) string { return "/double-barriers/" + barrier + "/members" }
+func membersOf(barrier string) string {
+	return recipenode.DoublesDir + "/" + barrier + "/" + recipenode.Members
+}
 
 func (o *barrierFlags) notBegun(ctx context.Context, name string, err error) error {
 	switch {

@@ -14,6 +14,7 @@ import (
 	"github.com/coord-kv/coord/internal/cli/child"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/manual"
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 )
 
 // onceFlags are the flags of coord once.
@@ -88,7 +89,7 @@ func (o *onceFlags) run(ctx context.Context, a *command.Invocation, args []strin
 		Failed: func(err error) error { return o.notBegun(ctx, a, name, err) },
 		Use: func(s *coord.Session) error {
 			return o.RunProgram(ctx, a, s, command.Hold{
-				What: fmt.Sprintf("the run of %q", name), See: command.Proposal("ls -l", "/once/"+name), Ctx: r.Context(),
+				What: fmt.Sprintf("the run of %q", name), See: command.Proposal("ls -l", recipenode.OnceDir+"/"+name), Ctx: r.Context(),
 				Env: []string{"COORD_ONCE=" + name}, Final: o.atMostOnce,
 				Release: func(ctx context.Context) error { return r.Fail(ctx, "it could not be run") },
 				Ended:   func(ctx context.Context, p child.Result) error { return o.end(ctx, a, r, p) },
@@ -103,7 +104,8 @@ func (o *onceFlags) notBegun(ctx context.Context, a *command.Invocation, name st
 	case errors.Is(err, once.ErrDone), errors.Is(err, once.ErrRunning):
 		a.Note("nothing to do for %q: %s", name, strings.TrimPrefix(err.Error(), "once: "))
 		if errors.Is(err, once.ErrDone) {
-			a.Note("to begin a new period now: %s", command.Typed(a.Cmd).SameService(a.Cmd, command.Proposal("rm", "/once/"+name+"/period")))
+			period := recipenode.OnceDir + "/" + name + "/" + recipenode.Period
+			a.Note("to begin a new period now: %s", command.Typed(a.Cmd).SameService(a.Cmd, command.Proposal("rm", period)))
 		}
 		if o.NotGot == 0 {
 			return nil

@@ -7,6 +7,7 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -159,11 +160,11 @@ func (f *finish) stat(path string) *op.Stat {
 // endsWith reports whether a recipe writes the node at path when it deletes the one at grant.
 func (f *finish) endsWith(grant, path string) bool {
 	name, above := op.Base(grant), op.Parent(op.Parent(grant))
-	if above == "/once" {
+	if above == recipenode.OnceDir {
 		return op.Parent(path) == op.Parent(grant)
 	}
 
-	if isClaim(grant) && op.Within(path, above+failedDir) {
+	if isClaim(grant) && op.Within(path, above+queuenode.Failed) {
 		if item := f.stat(op.Join(above+queuenode.Items, name)); item != nil {
 			f.moved = int(item.DataLength)
 		}
@@ -182,15 +183,13 @@ func isProgress(path string) bool {
 	switch {
 	case op.Within(path, locknode.HistoryDir):
 		return strings.HasPrefix(name, locknode.RecordPrefix)
-	case op.Parent(op.Parent(path)) == "/double-barriers":
-		return name == "ready" || name == "members"
+	case op.Parent(op.Parent(path)) == recipenode.DoublesDir:
+		return name == recipenode.Ready || name == recipenode.Members
 	}
 	return name == locknode.MinHold || locknode.IsMarker(path) || isFailedDir(path)
 }
 
-const failedDir = "/failed"
-
-func isFailedDir(path string) bool { return inQueue(path, failedDir) }
+func isFailedDir(path string) bool { return inQueue(path, queuenode.Failed) }
 
 func isClaim(path string) bool { return inQueue(op.Parent(path), queuenode.Claims) }
 

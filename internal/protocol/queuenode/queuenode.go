@@ -11,10 +11,11 @@ import (
 const (
 	// Dir is the directory of all queues.
 	Dir = "/queues"
-	// Items, Claims and Attempts are directories below the node of a queue.
+	// Items, Claims, Attempts and Failed are directories below the node of a queue.
 	Items    = "/items"
 	Claims   = "/claims"
 	Attempts = "/attempts"
+	Failed   = "/failed"
 	// PushDelay is the beginning of the name of a new item's delay. It sorts after the names of items.
 	PushDelay = "due-"
 )

@@ -6,6 +6,7 @@ package rulekey
 import (
 	"strings"
 
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -14,12 +15,12 @@ import (
 // a subtree relies on that: it uses the key in place of all names that the rule decides.
 const mark = "\x01"
 
-// IsRecipeDir reports whether the children of a top-level directory are recipes. It repeats the
-// recipes' constants because it affects decisions: adding a name takes a new state version.
+// IsRecipeDir reports whether the children of a top-level directory are recipes. It affects
+// decisions, so adding a name takes a new state version.
 func IsRecipeDir(name string) bool {
 	switch name {
-	case "locks", "elections", "fences", "queues", "barriers", "double-barriers", "latches",
-		"counters", "groups", "once", "services", "config":
+	case "locks", "elections", "fences", "queues", "barriers", "latches", "counters", "groups",
+		"services", "config", recipenode.DoublesDir[1:], recipenode.OnceDir[1:]:
 		return true
 	}
 	return false

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
@@ -77,7 +78,7 @@ func (f *File) Plan(root string, src Source, limits op.Limits, mode Mode) (*Plan
 		}
 		if have[path] == nil {
 			p.create(path, e, children[path])
-			if job := op.Parent(path); op.Parent(job) == "/once" && op.Base(path) == "period" && e.ttl > 0 {
+			if job := op.Parent(path); op.Parent(job) == recipenode.OnceDir && op.Base(path) == recipenode.Period && e.ttl > 0 {
 				jobs = append(jobs, op.Base(job))
 			}
 		} else if err := p.compare(have[path], e); err != nil {

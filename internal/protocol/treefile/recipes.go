@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -21,15 +22,15 @@ const withoutGrants = "a smaller subtree, or a file without that node and no pru
 
 // recipes has the directories of the recipes whose persistent nodes must agree with each other, or must never go back.
 var recipes = map[string]recipeKind{
-	"config":          {"configuration", "coord config set APP -f FILE, or coord config rollback"},
-	"queues":          {"queue", "coord queues push, limits or rm"},
-	"locks":           {"lock", withoutLocks},
-	"elections":       {"election", withoutLocks},
-	"counters":        {"counter", "coord counters set or rm"},
-	"latches":         {"latch", "coord latches set, count or rm"},
-	"double-barriers": {"double barrier", "coord barrier"},
-	"once":            {"job", "coord once"},
-	"fences":          {"fence register", "POST /v1/fence/NAME"},
+	"/config":             {"configuration", "coord config set APP -f FILE, or coord config rollback"},
+	queuenode.Dir:         {"queue", "coord queues push, limits or rm"},
+	"/locks":              {"lock", withoutLocks},
+	"/elections":          {"election", withoutLocks},
+	"/counters":           {"counter", "coord counters set or rm"},
+	"/latches":            {"latch", "coord latches set, count or rm"},
+	recipenode.DoublesDir: {"double barrier", "coord barrier"},
+	recipenode.OnceDir:    {"job", "coord once"},
+	"/fences":             {"fence register", "POST /v1/fence/NAME"},
 }
 
 // recipe is the recipe that a path belongs to, if IsRecipe agrees.
@@ -43,7 +44,7 @@ func recipeOf(path string) (r recipe, ok bool) {
 	if len(names) < 3 || names[0] != "" {
 		return r, false
 	}
-	r.recipeKind, ok = recipes[names[1]]
+	r.recipeKind, ok = recipes["/"+names[1]]
 	r.node = op.Join("/"+names[1], names[2])
 	return r, ok && (r.hasHolders() || !strings.HasPrefix(path, "/history/"))
 }

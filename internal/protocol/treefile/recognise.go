@@ -9,6 +9,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -28,6 +29,7 @@ func IsRecipe(node string, lookup Lookup) (_ bool, err error) {
 		}
 		return slices.ContainsFunc(versions, matches)
 	}
+	child := func(name string) string { return op.Join(node, name) }
 
 	is := false
 	switch op.Parent(node) {
@@ -40,12 +42,12 @@ func IsRecipe(node string, lookup Lookup) (_ bool, err error) {
 		is = has(locknode.HistoryDir+node, anyNode)
 	case "/counters", "/latches", "/fences":
 		is = has(node, isNumber)
-	case "/double-barriers":
-		is = has(node+"/members", isEmpty) || has(node+"/present", ofKind(op.Container)) ||
-			has(node+"/ready", isNumber) || has(node+"/ready", isEmpty) // as kazoo and Curator write it
-	case "/once":
-		is = has(node+"/last", withFields("token", "owner", "began")) || has(node+"/period", ofKind(op.TTL)) ||
-			has(node+"/run", ofKind(op.Ephemeral))
+	case recipenode.DoublesDir:
+		is = has(child(recipenode.Members), isEmpty) || has(child(recipenode.Present), ofKind(op.Container)) ||
+			has(child(recipenode.Ready), isNumber) || has(child(recipenode.Ready), isEmpty) // as kazoo and Curator write it
+	case recipenode.OnceDir:
+		is = has(child(recipenode.Last), withFields("token", "owner", "began")) || has(child(recipenode.Period), ofKind(op.TTL)) ||
+			has(child(recipenode.Run), ofKind(op.Ephemeral))
 	}
 	is = is || (locknode.Blocks(op.Base(node)) && has(node, isTimer))
 	return is, err

@@ -11,6 +11,7 @@ package barrier
 import (
 	"context"
 
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/follow"
 	"github.com/coord-kv/coord/op"
@@ -21,7 +22,7 @@ import (
 const (
 	Dir        = "/barriers"
 	LatchesDir = "/latches"
-	DoublesDir = "/double-barriers"
+	DoublesDir = recipenode.DoublesDir
 )
 
 // Barrier is closed while its node exists. It can be used by several goroutines and clients, and needs no session.

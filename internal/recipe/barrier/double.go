@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"sync/atomic"
 
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/follow"
 	"github.com/coord-kv/coord/op"
@@ -69,10 +70,10 @@ func NewDouble(c recipe.Conn, name string, n int) (*Double, error) {
 	return &Double{conn: c, dir: op.Join(DoublesDir, name), n: n}, nil
 }
 
-func (d *Double) members() string { return d.dir + "/members" }
-func (d *Double) ready() string   { return d.dir + "/ready" }
+func (d *Double) members() string { return op.Join(d.dir, recipenode.Members) }
+func (d *Double) ready() string   { return op.Join(d.dir, recipenode.Ready) }
 func (d *Double) me() string      { return op.Join(d.members(), d.conn.Session().String()) }
-func (d *Double) present() string { return d.dir + "/present" }
+func (d *Double) present() string { return op.Join(d.dir, recipenode.Present) }
 func (d *Double) here() string    { return op.Join(d.present(), d.conn.Session().String()) }
 
 // Round is the state of the barrier.

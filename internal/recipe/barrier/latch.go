@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/internal/recipe/follow"
@@ -14,7 +15,7 @@ import (
 )
 
 // MaxCount is the highest number for a latch.
-const MaxCount = 100_000
+const MaxCount = recipenode.MaxLatchCount
 
 // Latch opens when it has been counted down to zero, and stays open.
 //

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/internal/recipe/follow"
@@ -26,7 +27,7 @@ import (
 // Dir is the directory of all jobs. Each job has a directory with up to three nodes: "run" exists while the job runs,
 // "period" exists until the end of the period, and "last" is the record of the last finished run. A run and its period
 // are created in one transaction. Its zxid is the token, which links them with the record.
-const Dir = "/once"
+const Dir = recipenode.OnceDir
 
 // MaxStatus is the maximum length of a stored status in bytes.
 const MaxStatus = 512

@@ -5,14 +5,15 @@ import (
 	"encoding/json"
 	"errors"
 
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/op"
 )
 
 // The names of a job's nodes.
 const (
-	RunNode    = "run"
-	PeriodNode = "period"
-	LastNode   = "last"
+	RunNode    = recipenode.Run
+	PeriodNode = recipenode.Period
+	LastNode   = recipenode.Last
 )
 
 // Resume begins a deleted period again, without a run. period is its node, with the time that is left as its TTL. last is the deleted

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
@@ -12,7 +13,7 @@ import (
 // Failed items: those that were received too often without being acknowledged.
 
 // FailedDir is their directory, below the node of the queue.
-const FailedDir = "/failed"
+const FailedDir = queuenode.Failed
 
 // About is stored together with the data of a failed item.
 type About struct {
