@@ -3,6 +3,8 @@ package coord
 import (
 	"time"
 
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
+	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -87,19 +89,21 @@ func (p *pipeline) count(c *call, sign int) {
 	p.getters += sign * min(c.cost.gets, 1)
 }
 
-const (
-	// storedBytes is the default of the limit session_results, less the room for a long error. A
-	// write whose response doesn't fit uses up its number, so a retry would break the order.
-	storedBytes = 248 << 10
-	// maxReadBytes is the default of the limit read_bytes.
-	maxReadBytes = 64 << 10
+// A client assumes that the cluster has the default limits.
+var (
+	// storedBytes is the limit session_results, less the room for a long error. A write whose
+	// response doesn't fit uses up its number, so a retry would break the order.
+	storedBytes  = int(op.DefaultLimits().SessionResults) - 8<<10
+	maxReadBytes = int(op.DefaultLimits().ReadBytes)
+)
 
-	// Sizes of the parts of a stored response.
-	storedOverhead = 64
+// Estimated sizes of the parts of a stored response.
+const (
+	storedOverhead = 2 * room.AnswerOverhead
 	resultBytes    = 20
 	statBytes      = 80
 	rankBytes      = 256
-	receiptBytes   = 1400
+	receiptBytes   = queuenode.MaxReceivedData + 376 // with the item's other fields
 )
 
 // cost is what a write of a session takes while it is in flight.
@@ -151,7 +155,7 @@ const minSamples = 3
 
 // of returns the expected size of that many reads in that many transactions.
 func (g readGuess) of(gets, txns int) int {
-	most := int64(txns) * maxReadBytes
+	most := int64(txns) * int64(maxReadBytes)
 	if g.samples < minSamples {
 		return int(most)
 	}

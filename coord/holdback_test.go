@@ -81,7 +81,7 @@ func TestAbandonedReadKeepsItsPlace(t *testing.T) {
 }
 
 func TestHoldBackHasDefaultLimits(t *testing.T) {
-	if l := op.DefaultLimits(); l.SessionResults < storedBytes || l.ReadBytes > maxReadBytes {
+	if l := op.DefaultLimits(); l.SessionResults < int64(storedBytes) || l.ReadBytes > int64(maxReadBytes) {
 		t.Errorf("session_results is %d and read_bytes %d: adjust storedBytes and maxReadBytes", l.SessionResults, l.ReadBytes)
 	}
 }

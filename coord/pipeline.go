@@ -62,8 +62,8 @@ type pipeline struct {
 	lacking support.Lacking // verbs that the member of this connection can't decode
 }
 
-// window limits the unanswered ordered requests on a connection. By default, the state machine allows twice as many.
-const window = 512
+// window limits the unanswered ordered requests on a connection.
+var window = int(op.DefaultLimits().SeqWindow / 2)
 
 // call is one request.
 type call struct {

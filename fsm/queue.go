@@ -117,10 +117,6 @@ func (s *state) rankItems(queue string, auth []op.Identity) op.Result {
 	return peek.Result()
 }
 
-// maxReceivedData is the size up to which the result of a Receive has the item's data. Results are stored for retries, and a session
-// has room for only Limits.SessionResults. With larger data, pipelined receipts would use that up, and make acknowledgements fail.
-const maxReceivedData = 1 << 10
-
 // receive writes the nodes that a client of an earlier release writes for a receipt, with the same checks of rights and quotas. It may
 // fail after a change, so only a transaction can contain it.
 func (m *machine) receive(c *caller, x *op.Receive) op.Result {
@@ -157,7 +153,7 @@ func (m *machine) receive(c *caller, x *op.Receive) op.Result {
 			return created
 		}
 	}
-	if len(res.Data) > maxReceivedData {
+	if len(res.Data) > queuenode.MaxReceivedData {
 		res.Data = nil
 	}
 	res.Path = path

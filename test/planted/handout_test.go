@@ -29,6 +29,6 @@ var handOutBugs = []bug{
 		{"internal/recipe/queue/consume.go", `Terms{NoLastUntil: context.Background()}`, `Terms{}`},
 	}, "coord/queue"},
 	{"receive-large-results", "the stored results of pipelined receipts leave no room for acknowledgements", []edit{
-		{"fsm/queue.go", `const maxReceivedData = 1 << 10`, `const maxReceivedData = 64 << 10`},
+		{"fsm/queue.go", `> queuenode.MaxReceivedData`, `> 64<<10`},
 	}, "test/check"},
 }

@@ -27,6 +27,11 @@ const (
 	MostGrowth = 10 * time.Minute
 )
 
+// MaxReceivedData is the size up to which the result of a Receive has the item's data. Results are
+// stored for retries, and a session has room for only Limits.SessionResults. With larger data,
+// pipelined receipts would use that up, and make acknowledgements fail.
+const MaxReceivedData = 1 << 10
+
 // DelayAfter returns how long an item waits after its attempt with this number has failed. first is that time for attempt 1.
 func DelayAfter(attempt int64, first time.Duration) time.Duration {
 	d := first

@@ -25,6 +25,9 @@ func (p Purpose) Share(reserve int64) int64 {
 	return reserve * int64(min(p, Finishes)) / int64(Finishes)
 }
 
+// AnswerOverhead is the bytes that a stored response counts in addition to its encoding.
+const AnswerOverhead = 32
+
 // The smallest reserves.
 const (
 	LeastBytes = 1 << 20
