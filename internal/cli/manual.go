@@ -40,23 +40,21 @@ For a browser, with pictures and a search, the packages install the manual as /u
 	}
 }
 
-// mergedPages leads from the pages of earlier releases to the text that has replaced them. A section has an entry only if it went to
-// another place than its page.
-var mergedPages = map[string]string{
-	"download":                    "install#download-and-verify-a-release",
-	"fencing":                     "outside-resources",
-	"go-reference":                "go-client",
-	"lab":                         "consistency#the-consistency-lab",
-	"memory":                      "limits#the-memory-budget",
-	"memory#when-memory-is-short": "troubleshooting#a-member-is-short-of-memory",
-	"memory#why-memory-grows-while-the-data-doesnt": "troubleshooting#memory-grows-while-the-data-doesnt",
-	"memory#after-an-upgrade-from-05":               "upgrading#skipping-a-release",
-	"older-releases":                                "upgrading",
-	"older-releases#old-names-of-options":           "configuration#old-names-of-options",
-}
+// movedText leads from the manual of earlier releases to the text that has replaced it.
+var movedText = map[string]string{
+	// Pages that are gone. A section has an entry only if it went to another place than its page.
+	"download.md":                    "install#download-and-verify-a-release",
+	"fencing.md":                     "outside-resources",
+	"go-reference.md":                "go-client",
+	"lab.md":                         "consistency#the-consistency-lab",
+	"memory.md":                      "limits#the-memory-budget",
+	"memory.md#when-memory-is-short": "troubleshooting#a-member-is-short-of-memory",
+	"memory.md#why-memory-grows-while-the-data-doesnt": "troubleshooting#memory-grows-while-the-data-doesnt",
+	"memory.md#after-an-upgrade-from-05":               "upgrading#skipping-a-release",
+	"older-releases.md":                                "upgrading",
+	"older-releases.md#old-names-of-options":           "configuration#old-names-of-options",
 
-// movedSections does the same for the headings and titles that earlier releases had.
-var movedSections = map[string]string{
+	// Titles, and headings after the name of a page that still exists.
 	"cli-common-flags":                           "cli",
 	"faq-programs":                               "faq",
 	"faq-questions-that-other-pages-answer":      "faq",
@@ -72,11 +70,11 @@ func readManual(args []string) (string, error) {
 	}
 	file, anchor, _ := strings.Cut(args[0], "#")
 	name, rest := manual.Name(file), args[1:]
-	if link, ok := mergedPages[name]; ok {
-		return readManual([]string{cmp.Or(mergedPages[name+"#"+slug(anchor+" "+strings.Join(rest, " "))], link)})
-	}
 	words := strings.Fields(name + " " + anchor + " " + strings.Join(rest, " "))
-	if link, ok := movedSections[slug(strings.Join(words, " "))]; ok {
+
+	oldSection := name + ".md#" + slug(anchor+" "+strings.Join(rest, " "))
+	link := cmp.Or(movedText[oldSection], movedText[name+".md"], movedText[slug(strings.Join(words, " "))])
+	if link != "" {
 		return readManual([]string{link})
 	}
 

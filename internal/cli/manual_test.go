@@ -128,7 +128,7 @@ func TestManualMergedPages(t *testing.T) {
 			t.Errorf("coord manual %s lacks %q (%v)", args, want, err)
 		}
 	}
-	for old := range mergedPages {
+	for old := range movedText {
 		if _, err := readManual([]string{old}); err != nil {
 			t.Errorf("coord manual %s: %v", old, err)
 		}
