@@ -15,6 +15,11 @@ import (
 
 // A lookup of a rare tag in a large service, such as its primary, reads only the instances that
 // have the tag. An index says which these are. The caller reads them with its own rights.
+//
+// The filter in package discovery can't replace the index, because it still lists all instances.
+// It serves lookups without an index: those after a change, of targets, and of the Go client.
+// BenchmarkLookupByTag measures both. The index of the DNS port doesn't fit either: it ignores
+// letter case, and has only the addresses of passing instances that anyone may read.
 
 // tagIndex has the ids of a service's instances for each tag, in order.
 type tagIndex map[string][]string

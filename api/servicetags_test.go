@@ -3,6 +3,8 @@ package api
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/coord-kv/coord/op"
@@ -65,4 +67,37 @@ func TestCostOfLookupByTag(t *testing.T) {
 			t.Errorf("a lookup has %v allocations with 1,000 other instances, and %v with 30", many, few)
 		}
 	})
+}
+
+// BenchmarkLookupByTag finds one of 1,000 instances after a write. The index serves a steady
+// service, and the filter in package discovery serves one that keeps changing.
+func BenchmarkLookupByTag(b *testing.B) {
+	m := newMember()
+	s, err := New(Config{Backend: m, Name: "n1"})
+	if err != nil {
+		b.Fatal(err)
+	}
+
+	write := func(o op.Op) { m.Do(b.Context(), &op.Request{Op: o}) }
+	primary := taggedInstance("db", "a", "passing", `"eu","primary"`)
+	write(primary)
+	for i := range 999 {
+		write(taggedInstance("db", fmt.Sprint("i", i), "passing", `"eu"`))
+	}
+
+	run := func(name string, change op.Op) {
+		b.Run(name, func(b *testing.B) {
+			b.ReportAllocs()
+			for b.Loop() {
+				write(change)
+				w := httptest.NewRecorder()
+				s.serveHTTP(w, httptest.NewRequest("GET", "http://localhost/v1/services/db?tag=primary", nil))
+				if w.Code != http.StatusOK {
+					b.Fatalf("the lookup returns %d %s, want 200", w.Code, w.Body)
+				}
+			}
+		})
+	}
+	run("steady", set("/other", ""))
+	run("changing", primary)
 }
