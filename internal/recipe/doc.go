@@ -20,5 +20,9 @@
 // client and the commands call: queue.Consume runs jobs side by side, and Queue.Lost watches two
 // nodes at once. Both start goroutines, and wait for them before they return.
 //
+// Members recognise some requests by their form, paths or data, so even another order of the
+// operations can change their effect. A comment "Recognised by" names the files that do so. See
+// "How members recognise recipes" in docs/internals/architecture.md.
+//
 // This group may import protocol, watch and op. Only recipetest imports fsm.
 package recipe

@@ -326,6 +326,7 @@ func (p *plan) all(x Change) []op.Op {
 	}
 	ops := append(p.forget(rec.Bytes), p.app(marshal(rec)))
 	if !p.now.has {
+		// Recognised by treefile/recognise.go.
 		ops = append(ops, &op.Create{Path: historyOf(p.dir)})
 	}
 	ops = append(ops, p.ops...)
@@ -338,6 +339,7 @@ func (p *plan) all(x Change) []op.Op {
 // app writes the application's node, which every commit changes.
 func (p *plan) app(data []byte) op.Op {
 	if p.now.Node.Czxid == 0 {
+		// Recognised by treefile/recognise.go.
 		return &op.Create{Path: p.dir, Data: data, Parents: true}
 	}
 	return &op.Set{Path: p.dir, Data: data, If: p.now.cond()}

@@ -144,6 +144,7 @@ func (d *Double) EnterOrResume(ctx context.Context, adopt Adopter) error {
 // come creates the member's nodes in a round that hasn't begun, or resumes its place. It also returns the number of members. With an
 // error, it returns a place that must be left, or nil.
 func (d *Double) come(ctx context.Context, adopt Adopter) (*place, int, error) {
+	// Recognised by fsm/implicit.go and treefile/recognise.go.
 	enter := &op.Txn{
 		If: []op.Op{&op.Check{Path: d.ready(), If: op.Cond{Absent: true}}},
 		Then: []op.Op{
@@ -221,6 +222,7 @@ func (d *Double) start(ctx context.Context) error {
 	if err != nil || n < d.n {
 		return err
 	}
+	// Recognised by fsm/implicit.go, fsm/accepted.go, access/finish.go and treefile/recognise.go.
 	_, err = d.conn.Do(ctx, &op.Txn{If: []op.Op{&op.Check{Path: d.me(), If: op.Always}}, Then: []op.Op{&op.Create{Path: d.ready(), Data: d.size()}}})
 	return recipe.Unless(err, op.NodeExists)
 }

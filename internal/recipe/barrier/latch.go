@@ -65,6 +65,7 @@ func (l *Latch) Set(ctx context.Context, n int64) error {
 		return op.Errorf(op.BadRequest, "a latch must be set to a number from 1 to %d, not %d", MaxCount, n)
 	}
 	for range settings {
+		// Recognised by fsm/accepted.go and treefile/recognise.go.
 		_, err := l.conn.Do(ctx, &op.Create{Path: l.path, Data: strconv.AppendInt(nil, n, 10), Parents: true})
 		if !is(err, op.NodeExists) {
 			return err
@@ -147,6 +148,7 @@ func (l *Latch) plan(ctx context.Context, id string) (Count, []op.Op, error) {
 	if done {
 		return was, nil, attempt.Refuse(errCounted)
 	}
+	// Recognised by fsm/accepted.go.
 	one := &op.Create{Path: op.Join(l.path, id)}
 	if id == "" {
 		one.Path, one.Sequence = op.Join(l.path, anonymous), true

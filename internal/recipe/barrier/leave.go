@@ -142,6 +142,7 @@ func (d *Double) leave(ctx context.Context, p *place) error {
 	repeated := p.left
 	p.left = true
 	own := op.Cond{Version: op.AnyVersion, Mzxid: p.token}
+	// Recognised by access/finish.go.
 	me, here := &op.Delete{Path: d.me(), If: own}, &op.Delete{Path: d.here(), If: own}
 	res, err := d.conn.Do(ctx, &op.Txn{Then: []op.Op{me, here, &op.Exists{Path: d.members()}, &op.Exists{Path: d.ready()}}})
 	switch {
@@ -207,6 +208,7 @@ func (d *Double) over(ctx context.Context, round op.Zxid) error {
 // end ends a round without members. It also deletes the directory of the members, because members of the first release
 // end a round only that way. If a user has created a node there, the directory stays.
 func (d *Double) end(ctx context.Context) error {
+	// Recognised by access/finish.go.
 	ready, members := &op.Delete{Path: d.ready(), If: op.Always}, &op.Delete{Path: d.members(), If: op.Always}
 	_, err := d.conn.Do(ctx, &op.Txn{
 		If: []op.Op{&op.Check{Path: d.members(), If: op.Always}}, Then: []op.Op{members, ready}, Else: []op.Op{ready},

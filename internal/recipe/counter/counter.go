@@ -138,6 +138,7 @@ func (c *Counter) change(ctx context.Context, f func(int64) (int64, error)) (Val
 }
 
 func (c *Counter) put(was Value, n int64) op.Op {
+	// Recognised by treefile/recognise.go.
 	data := strconv.AppendInt(nil, n, 10)
 	if was.Stat.Czxid == 0 {
 		return &op.Create{Path: c.path, Data: data, Parents: true}

@@ -155,6 +155,7 @@ func (r *Registry) setStatus(ctx context.Context, service, id string, s Status, 
 		x.unreported = false
 		data = x.data(x.sinceIn(old))
 		unchanged := op.Cond{Version: old.Stat.Version, Mzxid: old.Stat.Mzxid}
+		// Recognised by fsm/accepted.go.
 		return append([]op.Op{&op.Set{Path: op.Join(op.Join(Dir, service), id), Data: data, If: unchanged}}, more...), err
 	})
 	if err != nil {

@@ -84,6 +84,7 @@ func (r *Registry) override(ctx context.Context, x Instance, set health) (Instan
 	switch {
 	case set.Status != Passing:
 		data, err := json.Marshal(set)
+		// Recognised by fsm/implicit.go and fsm/accepted.go.
 		return x.with(own, &set), []op.Op{&op.Create{Path: path, Data: data, Parents: true, Replace: true}}, err
 	case old != nil:
 		x = x.with(own, nil)

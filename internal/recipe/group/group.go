@@ -197,6 +197,7 @@ func (g *Group) Quit(ctx context.Context, m Member) (err error) {
 
 func (g *Group) remove(ctx context.Context, m Member) error {
 	cond := op.Cond{Version: op.AnyVersion, Mzxid: m.Stat.Mzxid}
+	// Recognised by access/finish.go.
 	_, err := g.conn.Do(ctx, &op.Delete{Path: op.Join(g.dir, m.ID), If: cond})
 	return err
 }

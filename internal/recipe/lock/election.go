@@ -276,6 +276,7 @@ func (e *Election) mustYield(ctx context.Context, p *queuePosition) (bool, error
 func (e *Election) takeTerm(ctx context.Context, p *queuePosition) (*Term, error) {
 	session := e.conn.Session()
 	res, err := e.do(&op.Txn{Then: []op.Op{
+		// Recognised by fsm/accepted.go and access/finish.go.
 		&op.Lead{Dir: e.dir, Node: p.name(), Data: encode(leading{e.c.ID, e.c.Value, p.name(), session})},
 		e.recordOp(encode(historyRecord{Owner: e.c.ID, Session: session})),
 	}})

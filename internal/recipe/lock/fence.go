@@ -57,6 +57,7 @@ func Pass(ctx context.Context, c recipe.Conn, resource string, token op.Zxid) (_
 	data := []byte(strconv.FormatUint(uint64(token), 10))
 	for range races {
 		f, stat, readErr := readFence(ctx, c, resource)
+		// Recognised by treefile/recognise.go.
 		var o op.Op
 		switch {
 		case errors.Is(readErr, &op.Error{Code: op.NoNode}):

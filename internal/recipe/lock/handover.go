@@ -142,6 +142,7 @@ func planTransfer(ctx context.Context, r recipe.Reader, name, to, by string, tim
 
 // timerNode returns the operation that creates the timer.
 func timerNode(dir string, grace time.Duration, h handover) *op.Create {
+	// Recognised by fsm/implicit.go, fsm/accepted.go, access/finish.go and treefile/recognise.go.
 	return &op.Create{Path: op.Join(dir, locknode.MinHold), Kind: op.TTL, TTL: grace, Replace: true, Data: encode(h)}
 }
 
@@ -161,6 +162,7 @@ func deposing(ctx context.Context, r recipe.Reader, i *ElectionInfo, enforced bo
 	leader.Path = op.Join(i.Dir, i.Leader.node) // if the leader has changed between the two reads, this node is gone
 	if leader.grace > 0 && enforced {
 		data := participantData{Owner: leader.Owner, Label: leader.Label, Priority: leader.Priority, Grace: leader.grace.Milliseconds()}
+		// Recognised by fsm/accepted.go.
 		return []op.Op{&op.Set{Path: leader.Path, Data: encode(data), If: op.Always}}, nil
 	}
 	return evicting(ctx, r, i.Dir, i.Leader, deleteParticipant(leader.Path), by)

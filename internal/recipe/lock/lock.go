@@ -433,6 +433,7 @@ func (l *Lock) confirm(ctx context.Context, p *queuePosition) (bool, error) {
 	record := len(then)
 	then = append(then, l.recordOp(l.record(p.token)))
 	if l.spec.AtLeast > 0 {
+		// Recognised by fsm/implicit.go, fsm/accepted.go, access/finish.go and treefile/recognise.go.
 		then = append(then, &op.Create{
 			Path: l.minHoldPath(), Data: l.record(p.token), Kind: op.TTL, TTL: l.spec.AtLeast,
 		})
@@ -542,6 +543,7 @@ func (g *Grant) Undo(context.Context) error {
 }
 
 func (g *Grant) releasing() []op.Op {
+	// Recognised by fsm/accepted.go and access/finish.go.
 	return ending(deleteParticipant(g.Path), g.record, historyRecord{
 		Token: g.Token, Owner: g.Owner, Session: g.queue.conn.Session(), Ended: Released,
 	})

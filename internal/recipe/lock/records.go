@@ -43,6 +43,7 @@ const (
 )
 
 func (l *waitQueue) recordOp(data []byte) *op.Create {
+	// Recognised by fsm/implicit.go, fsm/accepted.go and access/finish.go.
 	return &op.Create{
 		Path: op.Join(historyOf(l.dir), locknode.RecordPrefix), Data: data,
 		Kind: op.TTL, TTL: locknode.RecordTTL, Sequence: true, Parents: true,
@@ -55,6 +56,7 @@ func ending(node *op.Delete, record string, t historyRecord) []op.Op {
 		l := waitQueue{dir: op.Parent(node.Path)}
 		return []op.Op{node, l.recordOp(encode(t))}
 	}
+	// Recognised by fsm/implicit.go, fsm/accepted.go and access/finish.go.
 	return []op.Op{node, &op.Create{
 		Path: record, Data: encode(t), Kind: op.TTL, TTL: locknode.RecordTTL, Replace: true, Parents: true,
 	}}
@@ -118,6 +120,7 @@ func (l *waitQueue) tidy(record string) {
 	}
 	var old []op.Op
 	for _, c := range res.Nodes[:min(len(res.Nodes), max(0, int(res.Stat.NumChildren)-keepRecords))] {
+		// Recognised by access/finish.go.
 		old = append(old, &op.Delete{Path: c.Path, If: op.Always})
 	}
 	if len(old) > 0 {

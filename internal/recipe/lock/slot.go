@@ -22,6 +22,7 @@ import (
 func markerOf(path string) string { return path + locknode.MarkerSuffix }
 
 func (p *queuePosition) createMarker() *op.Create {
+	// Recognised by fsm/implicit.go, fsm/accepted.go and access/finish.go.
 	return &op.Create{Path: p.marker, Kind: op.Ephemeral, Replace: true}
 }
 

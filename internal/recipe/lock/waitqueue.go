@@ -103,7 +103,7 @@ func (l *waitQueue) enterTxn(prefix string, record []byte, before []op.Op) *op.T
 }
 
 // createDirs returns the operations that create the directories. The state machine recognises their
-// form and order; see fsm/implicit.go.
+// form and order; see fsm/implicit.go. treefile/recognise.go tells a lock by its history.
 func (l *waitQueue) createDirs() []op.Op {
 	kind := op.Container
 	if l.stays {
@@ -118,6 +118,7 @@ func (l *waitQueue) createDirs() []op.Op {
 // enterOps returns the operations that enter the wait queue, after those of before. The last ones are always the same.
 func (l *waitQueue) enterOps(prefix string, record []byte, before []op.Op) []op.Op {
 	ops := slices.Concat(before, []op.Op{
+		// Recognised by fsm/implicit.go.
 		&op.Create{Path: op.Join(l.dir, prefix), Data: l.data, Kind: op.Ephemeral, TTL: l.delay, Sequence: true},
 		&op.Rank{Of: int32(len(before) + 1)},
 		&op.Exists{Path: l.minHoldPath()},
@@ -199,6 +200,7 @@ func (l *waitQueue) leave(p *queuePosition) error {
 }
 
 func (l *waitQueue) leaving(p *queuePosition) []op.Op {
+	// Recognised by access/finish.go.
 	ops := []op.Op{deleteParticipant(p.path)}
 	if p.record != "" {
 		ops = append(ops, &op.Delete{Path: p.record, If: op.Always})

@@ -123,11 +123,13 @@ func (o *Once) Begin(ctx context.Context, owner string, every time.Duration, atM
 func (o *Once) begin(s seen, owner string, every time.Duration) []op.Op {
 	ops := []op.Op{&op.Check{Path: o.at(LastNode), If: s.last.same()}}
 	if s.last == nil && s.period == nil && s.run == nil {
+		// Recognised by fsm/implicit.go.
 		ops = []op.Op{&op.Create{Path: o.dir, Parents: true, Replace: true}}
 	}
 	if s.period != nil {
 		ops = append(ops, &op.Delete{Path: o.at(PeriodNode), If: s.period.same()})
 	}
+	// Recognised by fsm/implicit.go and treefile/recognise.go.
 	return append(ops,
 		&op.Create{Path: o.at(PeriodNode), Data: []byte(owner), Kind: op.TTL, TTL: every},
 		&op.Create{Path: o.at(RunNode), Data: []byte(owner), Kind: op.Ephemeral})
@@ -146,6 +148,7 @@ func (r *Run) End(ctx context.Context, status string, failed bool) error {
 		return err
 	}
 	mine := op.Cond{Version: op.AnyVersion, Mzxid: r.Token}
+	// Recognised by fsm/accepted.go, access/finish.go and treefile/recognise.go.
 	_, err = r.o.conn.Do(ctx, &op.Txn{Then: []op.Op{
 		&op.Delete{Path: r.o.at(RunNode), If: mine},
 		&op.Create{Path: r.o.at(LastNode), Data: data, Replace: true},
@@ -173,6 +176,7 @@ func (r *Run) Lost(ctx context.Context) error {
 // Undo deletes a run whose job was never started, and its period. The record of the last run stays.
 func (r *Run) Undo(ctx context.Context) error {
 	mine := op.Cond{Version: op.AnyVersion, Mzxid: r.Token}
+	// Recognised by access/finish.go.
 	run := &op.Delete{Path: r.o.at(RunNode), If: mine}
 	_, err := r.o.conn.Do(ctx, &op.Txn{
 		If:   []op.Op{&op.Check{Path: r.o.at(PeriodNode), If: mine}},

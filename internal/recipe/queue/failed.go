@@ -50,6 +50,7 @@ func (q *Queue) setAside(ctx context.Context, id string, claim op.Zxid, data []b
 	if err != nil {
 		return err
 	}
+	// Recognised by fsm/accepted.go and access/finish.go.
 	move := func(to string) error {
 		_, err := q.conn.Do(ctx, &op.Txn{Then: []op.Op{
 			exactly(q.claim(id), claim), &op.Delete{Path: q.item(id), If: op.Always, Recursive: true}, &op.Delete{Path: q.count(id), If: op.Always},
@@ -79,6 +80,7 @@ func (q *Queue) makeFailed(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// Recognised by fsm/accepted.go and access/finish.go.
 	_, err = q.conn.Do(ctx, &op.Txn{Then: []op.Op{&op.Create{Path: q.failed()}, q.failedQuota(limitsOf(dir.Data))}})
 	return recipe.Unless(err, op.NodeExists)
 }

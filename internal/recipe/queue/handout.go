@@ -28,6 +28,7 @@ func (r *receipt) handOut(ctx context.Context) (outcome, error) {
 	if err != nil {
 		return r.notHandedOut(err)
 	}
+	// Recognised by fsm/accepted.go.
 	res, err := r.commit(ctx,
 		&op.Check{Path: r.dir, If: op.Cond{Version: op.AnyVersion, Mzxid: l.mzxid}},
 		&op.Receive{Queue: r.dir, Attempts: l.Attempts, RetryDelay: l.firstDelay(), NotLast: r.terms.refusesLast()},

@@ -142,6 +142,7 @@ func (q *Queue) Configure(ctx context.Context, l Limits) error {
 		return err
 	}
 	err := q.withNodes(ctx, l, nil, func() error {
+		// Recognised by fsm/accepted.go and treefile/recognise.go.
 		_, err := q.conn.Do(ctx, &op.Txn{Then: []op.Op{&op.Set{Path: q.dir, Data: q.data(l), If: op.Always}, q.quota(l)}})
 		return err
 	})
@@ -188,6 +189,7 @@ func (q *Queue) withNodes(ctx context.Context, l Limits, fences []op.Op, f func(
 
 // make creates the missing nodes of the queue: all at once, unless a user has created some of them.
 func (q *Queue) make(ctx context.Context, l Limits, fences []op.Op) error {
+	// Recognised by treefile/recognise.go.
 	dir := &op.Create{Path: q.dir, Data: q.data(l), Parents: true}
 	items := []op.Op{&op.Create{Path: q.items()}, q.quota(l)}
 	claims := &op.Create{Path: q.claims()}
@@ -272,6 +274,7 @@ func (q *Queue) full(ctx context.Context, err error) error {
 // Ack acknowledges an item, which deletes it. If the claim has ended because of its session, or because the item was
 // returned, the error is not_holder. Another consumer may receive the item then.
 func (q *Queue) Ack(ctx context.Context, id string, claim op.Zxid) error {
+	// Recognised by access/finish.go.
 	done := []op.Op{exactly(q.claim(id), claim), &op.Delete{Path: q.item(id), If: op.Always, Recursive: true}}
 	return q.endWithItem(ctx, id, claim, &op.Txn{
 		If:   []op.Op{&op.Check{Path: q.count(id), If: op.Always}},
@@ -308,6 +311,7 @@ func (q *Queue) giveBack(ctx context.Context, id string, claim op.Zxid, reason s
 			return err
 		}
 	}
+	// Recognised by fsm/accepted.go and access/finish.go.
 	ops := []op.Op{exactly(q.claim(id), claim), &op.Check{Path: q.item(id), If: op.Always}}
 	if d := queuenode.DelayAfter(attempts, l.firstDelay()); delay && d > 0 {
 		ops = append(ops, &op.Create{Path: q.claim(id), Data: []byte(reason), Kind: op.TTL, TTL: d})

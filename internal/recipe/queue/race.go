@@ -20,6 +20,7 @@ func (r *receipt) race(ctx context.Context, id string) (outcome, error) {
 	if r.terms.refusesLast() && queuenode.IsLast(before+1, l.Attempts) {
 		return refused, nil
 	}
+	// Recognised by fsm/accepted.go.
 	claim := &op.Create{Path: r.claim(id), Kind: op.Ephemeral, TTL: queuenode.ClaimTTL(before+1, l.Attempts, l.firstDelay()), Parents: true}
 	res, err := r.commit(ctx, &op.Get{Path: r.item(id)}, claim, r.counting(id), &op.Get{Path: r.dir})
 	large := is(err, op.TooLarge) // a transaction may read only Limits.ReadBytes

@@ -11,6 +11,7 @@ import (
 
 // counting returns the operation that counts a receipt of an item.
 func (q *Queue) counting(id string) op.Op {
+	// Recognised by fsm/accepted.go and access/finish.go.
 	return &op.Create{Path: q.count(id), Kind: op.TTL, TTL: queuenode.AttemptsKept, Parents: true, Replace: true}
 }
 
@@ -59,6 +60,7 @@ func (q *Queue) Release(ctx context.Context, id string, claim op.Zxid) error {
 // counted up again from the start.
 func (q *Queue) Undo(ctx context.Context, d *Delivery) error {
 	held := &op.Check{Path: q.claim(d.ID), If: op.Cond{Version: op.AnyVersion, Mzxid: d.Claim}}
+	// Recognised by access/finish.go.
 	ops := []op.Op{held, q.counting(d.ID), &op.Delete{Path: q.count(d.ID), If: op.Always}} // a user may have deleted the node
 	for range d.Attempts - 1 {
 		if len(ops) > recountOps {

@@ -30,6 +30,7 @@ type Place struct {
 // Enter enters the wait queue for the thing at that path, at its end.
 func Enter(ctx context.Context, c recipe.Conn, thing string) (*Place, error) {
 	dir := Dir + thing
+	// Recognised by fsm/accepted.go.
 	me := &op.Create{Path: dir + "/w-", Kind: op.Ephemeral, Sequence: true}
 	res, err := c.Do(recipe.WantedUntil(c.Context(), ctx), &op.Txn{
 		If:   []op.Op{&op.Check{Path: dir, If: op.Always}},
