@@ -38,7 +38,7 @@ const (
 
 	containerOwner = jute.ContainerOwner
 	ttlOwner       = jute.TTLOwner
-	ttlBits        = 1<<40 - 1
+	ttlBits        = jute.MaxTTL
 
 	configPath = "/zookeeper/config"
 )

@@ -81,9 +81,6 @@ func path(r *jute.Reader) string {
 	return string(b)
 }
 
-// maxTTL is the longest time to live in milliseconds.
-const maxTTL = 1<<40 - 1
-
 // create is a request for a new node.
 type create struct {
 	opcode jute.Opcode
@@ -110,7 +107,7 @@ func (x create) operation() op.Op {
 	n, mode := x.node, x.mode
 	n.Sequence = mode == jute.PersistentSequential || mode == jute.EphemeralSequential || mode == jute.PersistentSequentialWithTTL
 	switch {
-	case mode < 0, mode > jute.PersistentSequentialWithTTL, x.hasTTL() != (x.opcode == jute.OpCreateTTL), x.hasTTL() && (x.ttl < 1 || x.ttl > maxTTL):
+	case mode < 0, mode > jute.PersistentSequentialWithTTL, x.hasTTL() != (x.opcode == jute.OpCreateTTL), x.hasTTL() && (x.ttl < 1 || x.ttl > jute.MaxTTL):
 		n.Kind = op.TTL // without a TTL, which the state machine rejects
 	case x.hasTTL():
 		n.Kind, n.TTL = op.TTL, time.Duration(x.ttl)*time.Millisecond

@@ -99,6 +99,9 @@ func (r *Reader) Strings() []string {
 // DefaultMaxFrame is the size of the largest frame that ZooKeeper and its Java client accept, unless jute.maxbuffer is set.
 const DefaultMaxFrame = 0xfffff
 
+// MaxTTL is the longest time to live in milliseconds. ZooKeeper encodes it in 40 bits.
+const MaxTTL = 1<<40 - 1
+
 // UnknownPerm stands for all bits of an ACL entry that are no permission.
 const UnknownPerm op.Perm = 1 << 7
 

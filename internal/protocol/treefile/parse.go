@@ -13,6 +13,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/datafile"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/protocol/acltext"
+	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -180,7 +181,7 @@ func (p *parser) field(e *entry, key, value *yaml.Node) (err error) {
 		}
 	case "ttl":
 		e.ttl, err = time.ParseDuration(value.Value)
-		if err != nil || e.ttl < time.Millisecond || e.ttl%time.Millisecond != 0 || e.ttl >= 1<<40*time.Millisecond {
+		if err != nil || e.ttl < time.Millisecond || e.ttl%time.Millisecond != 0 || e.ttl > jute.MaxTTL*time.Millisecond {
 			return errorAt(key.Line, "ttl must be a duration from 1ms to 34 years, in whole milliseconds, such as 90s or 24h")
 		}
 	case "acl":
