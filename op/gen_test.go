@@ -1,6 +1,7 @@
 package op
 
 import (
+	"cmp"
 	"reflect"
 	"time"
 
@@ -9,20 +10,29 @@ import (
 
 // Values are generated from the types by reflection, so these tests notice a new field without an encoding.
 
-var valueConfig = rapid.MakeConfig{
-	Types: map[reflect.Type]*rapid.Generator[any]{
-		reflect.TypeFor[string]():        anyString.AsAny(),
-		reflect.TypeFor[[]byte]():        rapid.OneOf(rapid.Just[[]byte](nil), rapid.SliceOfN(rapid.Byte(), 0, 20)).AsAny(),
-		reflect.TypeFor[[]ACL]():         rapid.OneOf(rapid.Just[[]ACL](nil), rapid.SliceOfN(anyACL, 0, 3)).AsAny(),
-		reflect.TypeFor[time.Duration](): anyDuration.AsAny(),
-		reflect.TypeFor[NodeKind]():      rapid.Map(rapid.ByteMax(byte(numNodeKinds)-1), func(b byte) NodeKind { return NodeKind(b) }).AsAny(),
-		reflect.TypeFor[MemberRole]():    rapid.SampledFrom([]MemberRole{NoRole, Learner, Voter}).AsAny(),
-		reflect.TypeFor[Code]():          rapid.Map(rapid.ByteMax(byte(numCodes)-1), func(b byte) Code { return Code(b) }).AsAny(),
-		reflect.TypeFor[Outcome]():       rapid.Map(rapid.ByteMax(byte(Unknown)), func(b byte) Outcome { return Outcome(b) }).AsAny(),
-		reflect.TypeFor[[]Identity]():    orNil(rapid.SliceOfN(rapid.Make[Identity](), 1, 3)).AsAny(),
-		reflect.TypeFor[[]Expiry]():      rapid.SliceOfN(anyExpiry, 0, 3).AsAny(),
-		reflect.TypeFor[[]string]():      rapid.SliceOfN(anyString, 0, 3).AsAny(),
-	},
+var ofType = map[reflect.Type]*rapid.Generator[any]{
+	reflect.TypeFor[string]():        anyString.AsAny(),
+	reflect.TypeFor[[]byte]():        rapid.OneOf(rapid.Just[[]byte](nil), rapid.SliceOfN(rapid.Byte(), 0, 20)).AsAny(),
+	reflect.TypeFor[[]ACL]():         rapid.OneOf(rapid.Just[[]ACL](nil), rapid.SliceOfN(anyACL, 0, 3)).AsAny(),
+	reflect.TypeFor[time.Duration](): anyDuration.AsAny(),
+	reflect.TypeFor[NodeKind]():      rapid.ByteMax(byte(numNodeKinds) - 1).AsAny(),
+	reflect.TypeFor[MemberRole]():    rapid.SampledFrom([]MemberRole{NoRole, Learner, Voter}).AsAny(),
+	reflect.TypeFor[Code]():          rapid.ByteMax(byte(numCodes) - 1).AsAny(),
+	reflect.TypeFor[Outcome]():       rapid.ByteMax(byte(Unknown)).AsAny(),
+	reflect.TypeFor[[]Identity]():    orNil(rapid.SliceOfN(rapid.Make[Identity](), 1, 3)).AsAny(),
+	reflect.TypeFor[[]Expiry]():      rapid.SliceOfN(anyExpiry, 0, 3).AsAny(),
+	reflect.TypeFor[[]string]():      rapid.SliceOfN(anyString, 0, 3).AsAny(),
+}
+
+var ofKind = map[reflect.Kind]*rapid.Generator[any]{
+	reflect.Bool:   rapid.Bool().AsAny(),
+	reflect.String: rapid.String().AsAny(),
+	reflect.Int:    rapid.Int().AsAny(),
+	reflect.Int32:  rapid.Int32().AsAny(),
+	reflect.Int64:  rapid.Int64().AsAny(),
+	reflect.Uint8:  rapid.Uint8().AsAny(),
+	reflect.Uint32: rapid.Uint32().AsAny(),
+	reflect.Uint64: rapid.Uint64().AsAny(),
 }
 
 var (
@@ -61,7 +71,11 @@ func drawOp(t *rapid.T, verbs []Verb) Op {
 		*txn = Txn{branch.Draw(t, "if"), branch.Draw(t, "then"), branch.Draw(t, "else")}
 		return txn
 	}
-	draw(t, x)
+
+	fill(t, reflect.ValueOf(x).Elem(), x.Verb().String())
+	if c, ok := x.(*Create); ok {
+		c.Match = c.Match && c.Replace
+	}
 	return x
 }
 
@@ -74,100 +88,41 @@ func innerVerbs() (verbs []Verb) {
 	return verbs
 }
 
-// draw fills the struct that x points to.
-func draw(t *rapid.T, x Op) {
-	switch x := x.(type) {
-	case *Create:
-		*x = value[Create](t)
-		x.Match = x.Match && x.Replace
-	case *Set:
-		*x = value[Set](t)
-	case *Delete:
-		*x = value[Delete](t)
-	case *Check:
-		*x = value[Check](t)
-	case *SetACL:
-		*x = value[SetACL](t)
-	case *SetQuota:
-		*x = value[SetQuota](t)
-	case *RaiseSequence:
-		*x = value[RaiseSequence](t)
-	case *AsZooKeeper:
-		*x = value[AsZooKeeper](t)
-	case *Receive:
-		*x = value[Receive](t)
-	case *Get:
-		*x = value[Get](t)
-	case *Exists:
-		*x = value[Exists](t)
-	case *Children:
-		*x = value[Children](t)
-	case *Subtree:
-		*x = value[Subtree](t)
-	case *GetACL:
-		*x = value[GetACL](t)
-	case *Rank:
-		*x = value[Rank](t)
-	case *Holder:
-		*x = value[Holder](t)
-	case *Term:
-		*x = value[Term](t)
-	case *Lead:
-		*x = value[Lead](t)
-	case *OpenSession:
-		*x = value[OpenSession](t)
-	case *Attach:
-		*x = value[Attach](t)
-	case *SetTimeout:
-		*x = value[SetTimeout](t)
-	case *CloseSession:
-		*x = value[CloseSession](t)
-	case *Adopt:
-		*x = value[Adopt](t)
-	case *Withdraw:
-	case *ClearHistory:
-		*x = value[ClearHistory](t)
-	case *Replay:
-		*x = value[Replay](t)
-	case *OpenStandby:
-		*x = value[OpenStandby](t)
-	case *Expire:
-		*x = value[Expire](t)
-	case *Reap:
-		*x = value[Reap](t)
-	case *SetMember:
-		*x = value[SetMember](t)
-	case *RemoveMember:
-		*x = value[RemoveMember](t)
-	case *TakeSeat:
-		*x = value[TakeSeat](t)
-	case *InitMembers:
-		*x = value[InitMembers](t)
-	case *SetLevel:
-		*x = value[SetLevel](t)
-	case *SetDeadlines:
-		*x = value[SetDeadlines](t)
-	case *SetAccount:
-		*x = value[SetAccount](t)
-	case *RemoveAccount:
-		*x = value[RemoveAccount](t)
-	case *AddToken:
-		*x = value[AddToken](t)
-	case *RemoveToken:
-		*x = value[RemoveToken](t)
-	case *SetRule:
-		*x = value[SetRule](t)
-	case *RemoveRule:
-		*x = value[RemoveRule](t)
-	case *SetLimits:
-		*x = value[SetLimits](t)
-	default:
-		t.Fatalf("no values of %T", x)
-	}
+func value[V any](t *rapid.T) (v V) {
+	fill(t, reflect.ValueOf(&v).Elem(), reflect.TypeFor[V]().String())
+	return v
 }
 
-func value[V any](t *rapid.T) V {
-	return rapid.MakeCustom[V](valueConfig).Draw(t, reflect.TypeFor[V]().Name())
+// fill draws v. rapid.Make does the same, but Go would compile rapid's generators for each type.
+func fill(t *rapid.T, v reflect.Value, label string) {
+	if g := cmp.Or(ofType[v.Type()], ofKind[v.Kind()]); g != nil {
+		v.Set(reflect.ValueOf(g.Draw(t, label)).Convert(v.Type()))
+		return
+	}
+
+	switch v.Kind() {
+	case reflect.Struct:
+		for f, field := range v.Fields() {
+			if f.IsExported() {
+				fill(t, field, label+"."+f.Name)
+			}
+		}
+	case reflect.Pointer:
+		if rapid.Bool().Draw(t, label+" is set") {
+			v.Set(reflect.New(v.Type().Elem()))
+			fill(t, v.Elem(), label)
+		}
+	case reflect.Slice:
+		n := rapid.IntRange(0, 20).Draw(t, "length of "+label)
+		v.Set(reflect.MakeSlice(v.Type(), n, n))
+		fallthrough
+	case reflect.Array:
+		for i := range v.Len() {
+			fill(t, v.Index(i), label)
+		}
+	default:
+		t.Fatalf("no values for %s of type %s", label, v.Type())
+	}
 }
 
 func drawRequest(t *rapid.T) *Request {
@@ -192,7 +147,7 @@ func drawResult(t *rapid.T) Result {
 	x := Result{
 		Zxid: value[Zxid](t), Path: anyString.Draw(t, "path"), Data: value[[]byte](t), More: value[bool](t),
 		ACL: value[[]ACL](t), Count: value[int64](t), Else: value[bool](t),
-		Nodes: orNil(rapid.SliceOfN(rapid.MakeCustom[Node](valueConfig), 1, 2)).Draw(t, "nodes"),
+		Nodes: orNil(rapid.SliceOfN(rapid.Custom(value[Node]), 1, 2)).Draw(t, "nodes"),
 	}
 	if value[bool](t) {
 		x.Err = new(value[Error](t))
