@@ -27,9 +27,13 @@ import (
 //   - the watch, which step opens and enter closes;
 //   - the draft, which collects events and reads until they make a complete state;
 //   - the copy, which only replace and publish change. It outlives errors and watches, so a reload decodes only what has changed.
-type Mirror[T any] struct {
+type Mirror[T any] struct{ untyped mirror }
+
+// mirror does the work of a Mirror. It isn't generic, because Go compiles the methods of a generic
+// type again in each package that can reach it.
+type mirror struct {
 	source
-	decode func(*op.Node) (T, bool)
+	decode func(*op.Node) *entry
 
 	state   state
 	first   state          // before the first Next, and after Close
@@ -37,16 +41,16 @@ type Mirror[T any] struct {
 	draft   draft          // valid in the states following and reading
 
 	// The copy.
-	entries []*entry[T] // sorted by path
-	at      op.Zxid     // of entries
-	loaded  bool        // entries has a state
-	fresh   bool        // Next hasn't returned these values yet
+	entries []*entry // sorted by path
+	at      op.Zxid  // of entries
+	loaded  bool     // entries has a state
+	fresh   bool     // Next hasn't returned these values yet
 }
 
 // entry is a node of the copy.
-type entry[T any] struct {
+type entry struct {
 	node     op.Node
-	value    T
+	value    any // a *T
 	selected bool
 }
 
@@ -54,44 +58,63 @@ type entry[T any] struct {
 // a node, or false to leave the node out. It must not change the node.
 func NewMirror[T any](c recipe.Conn, f watch.Filter, decode func(*op.Node) (T, bool)) *Mirror[T] {
 	f.Types = watch.Copy
-	return &Mirror[T]{source: source{c, f}, decode: decode, state: opening, first: opening}
+	toEntry := func(n *op.Node) *entry {
+		var e struct { // one allocation for both
+			entry
+			decoded T
+		}
+		e.node, e.value = *n, &e.decoded
+		e.decoded, e.selected = decode(&e.node)
+		return &e.entry
+	}
+
+	return &Mirror[T]{mirror{source: source{c, f}, decode: toEntry, state: opening, first: opening}}
 }
 
 // Eventual lets the first state come from any member, even if there is no majority. Call it before Next.
-func (m *Mirror[T]) Eventual() { m.state, m.first = peeking, peeking }
+func (m *Mirror[T]) Eventual() { m.untyped.state, m.untyped.first = peeking, peeking }
 
 // Next returns the current values in the order of their paths, and their position. Each later call waits until a
 // selected node has changed. The caller owns the slice, but what the values refer to is shared with later results.
 // The error is that of ctx or of a read, or session_expired if the connection's session has ended. After an error, Next
 // can be called again.
 func (m *Mirror[T]) Next(ctx context.Context) ([]T, op.Zxid, error) {
+	if err := m.untyped.advance(ctx); err != nil {
+		return nil, 0, err
+	}
+
+	values := make([]T, 0, len(m.untyped.entries))
+	for _, e := range m.untyped.entries {
+		if e.selected {
+			values = append(values, *e.value.(*T))
+		}
+	}
+	return values, m.untyped.at, nil
+}
+
+// advance takes steps until the copy has values that Next hasn't returned.
+func (m *mirror) advance(ctx context.Context) error {
 	ctx, cancel := During(ctx, m.conn)
 	defer cancel()
 	for !m.fresh {
 		o, err := m.step(ctx)
 		if err != nil {
 			if lost := Lost(m.conn); lost != nil {
-				return nil, 0, lost
+				return lost
 			}
 			o = outcomeOf(err, ctx.Err() != nil)
 		}
 		m.enter(m.state.after(o))
 		if o == interrupted || o == failed {
-			return nil, 0, err
+			return err
 		}
 	}
 	m.fresh = false
-	values := make([]T, 0, len(m.entries))
-	for _, e := range m.entries {
-		if e.selected {
-			values = append(values, e.value)
-		}
-	}
-	return values, m.at, nil
+	return nil
 }
 
 // step makes one round of requests, or waits for one update. With an error, the outcome means nothing.
-func (m *Mirror[T]) step(ctx context.Context) (_ outcome, err error) {
+func (m *mirror) step(ctx context.Context) (_ outcome, err error) {
 	switch m.state {
 	case peeking:
 		return done, m.load(ctx, op.Eventual)
@@ -108,7 +131,7 @@ func (m *Mirror[T]) step(ctx context.Context) (_ outcome, err error) {
 }
 
 // enter changes the state, and closes the watch if the new state has none.
-func (m *Mirror[T]) enter(next state) {
+func (m *mirror) enter(next state) {
 	if m.state.watches() && !next.watches() {
 		m.updates.Close()
 		m.updates = nil
@@ -117,7 +140,7 @@ func (m *Mirror[T]) enter(next state) {
 }
 
 // load reads all nodes without a watch.
-func (m *Mirror[T]) load(ctx context.Context, level op.Level) error {
+func (m *mirror) load(ctx context.Context, level op.Level) error {
 	all, err := m.list(ctx, level, true)
 	if err == nil {
 		m.replace(all)
@@ -126,7 +149,7 @@ func (m *Mirror[T]) load(ctx context.Context, level op.Level) error {
 }
 
 // receive waits for the next update. Any update may have all nodes, because a watch begins again after a lost connection.
-func (m *Mirror[T]) receive(ctx context.Context) (outcome, error) {
+func (m *mirror) receive(ctx context.Context) (outcome, error) {
 	u, err := m.updates.Next(ctx)
 	switch {
 	case err != nil:
@@ -142,7 +165,7 @@ func (m *Mirror[T]) receive(ctx context.Context) (outcome, error) {
 }
 
 // readChanged reads the unread nodes into the draft.
-func (m *Mirror[T]) readChanged(ctx context.Context) (outcome, error) {
+func (m *mirror) readChanged(ctx context.Context) (outcome, error) {
 	paths := m.draft.unread()
 	if !m.draft.spend(len(paths), len(m.entries)) {
 		return needsReload, nil
@@ -160,7 +183,7 @@ func (m *Mirror[T]) readChanged(ctx context.Context) (outcome, error) {
 }
 
 // settle publishes the draft if it is complete. Otherwise it says what the draft needs.
-func (m *Mirror[T]) settle() outcome {
+func (m *mirror) settle() outcome {
 	switch {
 	case len(m.draft.changes) == 0:
 	case len(m.draft.unread()) > 0:
@@ -177,7 +200,7 @@ func (m *Mirror[T]) settle() outcome {
 }
 
 // keepsTop reports whether the copy has the top node after the draft's changes.
-func (m *Mirror[T]) keepsTop() bool {
+func (m *mirror) keepsTop() bool {
 	if c := m.draft.changes[m.filter.Path]; c != nil {
 		return !c.deleted
 	}
@@ -186,7 +209,7 @@ func (m *Mirror[T]) keepsTop() bool {
 }
 
 // publish moves a complete draft into the copy.
-func (m *Mirror[T]) publish() {
+func (m *mirror) publish() {
 	for path, c := range m.draft.changes {
 		i, found := m.find(path)
 		if found {
@@ -207,8 +230,8 @@ func (m *Mirror[T]) publish() {
 }
 
 // replace makes a whole state the copy: every complete read ends here. It keeps the values of the nodes that haven't changed.
-func (m *Mirror[T]) replace(all recipe.Update) {
-	entries := make([]*entry[T], 0, len(all.Nodes))
+func (m *mirror) replace(all recipe.Update) {
+	entries := make([]*entry, 0, len(all.Nodes))
 	for _, n := range readable(all.Nodes) {
 		i, found := m.find(n.Path)
 		if found && m.sameStat(&n, &m.entries[i].node) && bytes.Equal(n.Data, m.entries[i].node.Data) {
@@ -223,36 +246,39 @@ func (m *Mirror[T]) replace(all recipe.Update) {
 }
 
 // newEntry decodes a node that is new or has changed, and notes if that changes the values.
-func (m *Mirror[T]) newEntry(n *op.Node) *entry[T] {
-	e := &entry[T]{node: *n}
-	e.value, e.selected = m.decode(&e.node)
+func (m *mirror) newEntry(n *op.Node) *entry {
+	e := m.decode(n)
 	m.fresh = m.fresh || e.selected
 	return e
 }
 
-func (m *Mirror[T]) find(path string) (int, bool) {
-	return slices.BinarySearchFunc(m.entries, path, func(e *entry[T], path string) int { return strings.Compare(e.node.Path, path) })
+func (m *mirror) find(path string) (int, bool) {
+	return slices.BinarySearchFunc(m.entries, path, func(e *entry, path string) int { return strings.Compare(e.node.Path, path) })
 }
 
 // sameStat reports whether two nodes have the same path and the same last change. For a child, it also matters whether
 // it has children, because it then isn't a value of a configuration.
-func (m *Mirror[T]) sameStat(a, b *op.Node) bool {
+func (m *mirror) sameStat(a, b *op.Node) bool {
 	sameChange := a.Path == b.Path && a.Stat.Mzxid == b.Stat.Mzxid && a.Stat.Mtime == b.Stat.Mtime
 	return sameChange && (a.Path == m.filter.Path || (a.Stat.NumChildren == 0) == (b.Stat.NumChildren == 0))
 }
 
 // Current reports whether the last result of Next is the state of a linearizable read. It reads stats, but no data.
-func (m *Mirror[T]) Current(ctx context.Context) (bool, error) {
+func (m *Mirror[T]) Current(ctx context.Context) (bool, error) { return m.untyped.current(ctx) }
+
+func (m *mirror) current(ctx context.Context) (bool, error) {
 	all, err := m.list(ctx, op.Linearizable, false)
 	if err != nil {
 		return false, err
 	}
-	same := func(n op.Node, e *entry[T]) bool { return m.sameStat(&n, &e.node) }
+	same := func(n op.Node, e *entry) bool { return m.sameStat(&n, &e.node) }
 	return m.loaded && slices.EqualFunc(readable(all.Nodes), m.entries, same), nil
 }
 
 // Close ends the watch and drops the copy. If the Mirror is used again, Next starts with the current values.
-func (m *Mirror[T]) Close() {
+func (m *Mirror[T]) Close() { m.untyped.close() }
+
+func (m *mirror) close() {
 	m.enter(m.first)
 	m.entries = nil
 	m.loaded, m.fresh = false, false
@@ -263,7 +289,7 @@ func readable(nodes []op.Node) []op.Node {
 	return slices.DeleteFunc(nodes, func(n op.Node) bool { return n.Unreadable() })
 }
 
-func countSelected[T any](entries []*entry[T]) (n int) {
+func countSelected(entries []*entry) (n int) {
 	for _, e := range entries {
 		if e.selected {
 			n++
