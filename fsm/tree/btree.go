@@ -23,6 +23,9 @@ type page[K, P any] interface {
 // sequence numbers ascend. (If this applied to every leaf that grows at its end, descending keys would get a leaf
 // each.) If a deletion leaves a small node, it is joined with a neighbour, provided that both fit into one node. Keys
 // are never moved from a larger neighbour: no guarantee needs a minimum size.
+//
+// The operations are functions, because Go would compile each method twice for each kind of Set,
+// whether it is called or not.
 type node[K any, P page[K, P]] struct {
 	stamp    uint64
 	n        int // keys of the tree, here and below
@@ -51,7 +54,7 @@ func insert[K any, P page[K, P]](e *Epoch, root *node[K, P], none P, k K, write 
 		root = &node[K, P]{stamp: e.n, keys: none}
 	}
 	before := root.n
-	left, right, bound := root.insert(e, k, true, write)
+	left, right, bound := insertBelow(e, root, k, true, write)
 	switch {
 	case left == nil:
 		return root, false
@@ -67,7 +70,7 @@ func remove[K any, P page[K, P]](e *Epoch, root *node[K, P], k K) (*node[K, P], 
 	if root == nil {
 		return nil, false
 	}
-	n := root.remove(e, k)
+	n := removeBelow(e, root, k)
 	if n == nil {
 		return root, false
 	}
@@ -80,22 +83,22 @@ func remove[K any, P page[K, P]](e *Epoch, root *node[K, P], k K) (*node[K, P], 
 	return n, true
 }
 
-// insert returns n with k, or nil if nothing changes. If n had to be split, it returns two nodes and the bound
+// insertBelow returns n with k, or nil if nothing changes. If n had to be split, it returns two nodes and the bound
 // between them. last says that n is the last node of its level.
-func (n *node[K, P]) insert(e *Epoch, k K, last bool, write edit[P]) (left, right *node[K, P], bound K) {
+func insertBelow[K any, P page[K, P]](e *Epoch, n *node[K, P], k K, last bool, write edit[P]) (left, right *node[K, P], bound K) {
 	if n.children == nil {
-		return n.insertLeaf(e, k, last, write)
+		return insertLeaf(e, n, k, last, write)
 	}
 	i := len(n.children) - 1
-	if !last || !n.children[i].startsBelow(k) { // ascending keys need no search
+	if !last || !startsBelow(n.children[i], k) { // ascending keys need no search
 		i = n.child(k)
 	}
 	before := n.children[i].n
-	child, second, bound := n.children[i].insert(e, k, last && i == len(n.children)-1, write)
+	child, second, bound := insertBelow(e, n.children[i], k, last && i == len(n.children)-1, write)
 	if child == nil {
 		return nil, nil, bound
 	}
-	n = n.writable(e)
+	n = writable(e, n)
 	n.n += child.n + second.len() - before
 	n.children[i] = child
 	if second == nil {
@@ -104,17 +107,17 @@ func (n *node[K, P]) insert(e *Epoch, k K, last bool, write edit[P]) (left, righ
 	n.keys = n.keys.insert(i, bound)
 	n.children = slices.Insert(n.children, i+1, second)
 	if len(n.children) > maxChildren || (len(n.children) > 3 && n.keys.fill() > innerPages*100) {
-		return n.splitInner()
+		return splitInner(n)
 	}
 	return n, nil, bound
 }
 
-func (n *node[K, P]) insertLeaf(e *Epoch, k K, last bool, write edit[P]) (left, right *node[K, P], bound K) {
+func insertLeaf[K any, P page[K, P]](e *Epoch, n *node[K, P], k K, last bool, write edit[P]) (left, right *node[K, P], bound K) {
 	i, found := n.keys.find(k)
 	if found && write == nil {
 		return nil, nil, bound
 	}
-	n = n.writable(e)
+	n = writable(e, n)
 	if write == nil {
 		n.keys = n.keys.insert(i, k)
 	} else {
@@ -137,7 +140,7 @@ func (n *node[K, P]) insertLeaf(e *Epoch, k K, last bool, write edit[P]) (left, 
 }
 
 // splitInner halves n, which must be writable. The bound between the halves moves to the parent.
-func (n *node[K, P]) splitInner() (left, right *node[K, P], bound K) {
+func splitInner[K any, P page[K, P]](n *node[K, P]) (left, right *node[K, P], bound K) {
 	half := len(n.children) / 2
 	low, high := n.keys.cut(half - 1)
 	right = &node[K, P]{stamp: n.stamp, keys: high.remove(0), children: slices.Clone(n.children[half:])}
@@ -149,48 +152,48 @@ func (n *node[K, P]) splitInner() (left, right *node[K, P], bound K) {
 	return n, right, high.at(0)
 }
 
-// remove returns n without k, or nil if k isn't there. The result may be empty or have a single child.
-func (n *node[K, P]) remove(e *Epoch, k K) *node[K, P] {
+// removeBelow returns n without k, or nil if k isn't there. The result may be empty or have a single child.
+func removeBelow[K any, P page[K, P]](e *Epoch, n *node[K, P], k K) *node[K, P] {
 	if n.children == nil {
 		i, ok := n.keys.find(k)
 		if !ok {
 			return nil
 		}
-		n = n.writable(e)
+		n = writable(e, n)
 		n.n--
 		n.keys = n.keys.remove(i)
 		return n
 	}
 	i := n.child(k)
-	child := n.children[i].remove(e, k)
+	child := removeBelow(e, n.children[i], k)
 	if child == nil {
 		return nil
 	}
-	n = n.writable(e)
+	n = writable(e, n)
 	n.n--
 	n.children[i] = child
 	switch {
 	case child.n == 0:
-		n.drop(i)
-	case i > 0 && n.children[i-1].fits(child):
-		n.join(e, i-1)
-	case i+1 < len(n.children) && child.fits(n.children[i+1]):
-		n.join(e, i)
+		dropChild(n, i)
+	case i > 0 && fitTogether(n.children[i-1], child):
+		joinChildren(e, n, i-1)
+	case i+1 < len(n.children) && fitTogether(child, n.children[i+1]):
+		joinChildren(e, n, i)
 	}
 	return n
 }
 
-// drop removes the empty child at i and its lower bound. The first child has none, so the next one takes over its
+// dropChild removes the empty child at i and its lower bound. The first child has none, so the next one takes over its
 // range.
-func (n *node[K, P]) drop(i int) {
+func dropChild[K any, P page[K, P]](n *node[K, P], i int) {
 	if len(n.children) > 1 {
 		n.keys = n.keys.remove(max(i-1, 0))
 	}
 	n.children = slices.Delete(n.children, i, i+1)
 }
 
-// fits reports whether n and its right neighbour fit into one node with some space left.
-func (n *node[K, P]) fits(right *node[K, P]) bool {
+// fitTogether reports whether n and its right neighbour fit into one node with some space left.
+func fitTogether[K any, P page[K, P]](n, right *node[K, P]) bool {
 	fill := n.keys.fill() + right.keys.fill()
 	if n.children == nil {
 		return fill <= joinPercent || n.n+right.n <= minLeafKeys*joinPercent/100
@@ -198,9 +201,9 @@ func (n *node[K, P]) fits(right *node[K, P]) bool {
 	return fill <= innerPages*joinPercent && len(n.children)+len(right.children) <= maxChildren*joinPercent/100
 }
 
-// join joins the children at i and i+1.
-func (n *node[K, P]) join(e *Epoch, i int) {
-	left, right := n.children[i].writable(e), n.children[i+1]
+// joinChildren joins the children at i and i+1.
+func joinChildren[K any, P page[K, P]](e *Epoch, n *node[K, P], i int) {
+	left, right := writable(e, n.children[i]), n.children[i+1]
 	if left.children != nil {
 		left.keys = left.keys.insert(len(left.children)-1, n.keys.at(i))
 		left.children = append(left.children, right.children...)
@@ -213,7 +216,7 @@ func (n *node[K, P]) join(e *Epoch, i int) {
 }
 
 // writable returns n if it belongs to the current epoch, otherwise a copy that does.
-func (n *node[K, P]) writable(e *Epoch) *node[K, P] {
+func writable[K any, P page[K, P]](e *Epoch, n *node[K, P]) *node[K, P] {
 	if n.stamp == e.n {
 		return n
 	}
@@ -230,14 +233,14 @@ func (n *node[K, P]) child(k K) int {
 }
 
 // startsBelow reports whether the lowest key is below k.
-func (n *node[K, P]) startsBelow(k K) bool {
+func startsBelow[K any, P page[K, P]](n *node[K, P], k K) bool {
 	for n.children != nil {
 		n = n.children[0]
 	}
 	return n.keys.startsBelow(k)
 }
 
-// len returns the number of keys. Like the other methods that only read, it accepts nil for an empty tree.
+// len returns the number of keys. Like has, rankOf and ascend, it accepts nil for an empty tree.
 func (n *node[K, P]) len() int {
 	if n == nil {
 		return 0
@@ -245,7 +248,7 @@ func (n *node[K, P]) len() int {
 	return n.n
 }
 
-func (n *node[K, P]) has(k K) bool {
+func has[K any, P page[K, P]](n *node[K, P], k K) bool {
 	if n == nil {
 		return false
 	}
@@ -256,8 +259,8 @@ func (n *node[K, P]) has(k K) bool {
 	return ok
 }
 
-// rank returns the number of keys below k.
-func (n *node[K, P]) rank(k K) (rank int) {
+// rankOf returns the number of keys below k.
+func rankOf[K any, P page[K, P]](n *node[K, P], k K) (rank int) {
 	if n == nil {
 		return 0
 	}
@@ -272,8 +275,8 @@ func (n *node[K, P]) rank(k K) (rank int) {
 	return rank + i
 }
 
-// at returns the key at position i.
-func (n *node[K, P]) at(i int) K {
+// keyAt returns the key at position i.
+func keyAt[K any, P page[K, P]](n *node[K, P], i int) K {
 	for n.children != nil {
 		j := 0
 		for ; i >= n.children[j].n; j++ {
@@ -285,7 +288,7 @@ func (n *node[K, P]) at(i int) K {
 }
 
 // ascend yields the keys from k on, or only those after k.
-func (n *node[K, P]) ascend(k K, after bool, yield func(K) bool) bool {
+func ascend[K any, P page[K, P]](n *node[K, P], k K, after bool, yield func(K) bool) bool {
 	if n == nil {
 		return true
 	}
@@ -297,23 +300,23 @@ func (n *node[K, P]) ascend(k K, after bool, yield func(K) bool) bool {
 		return n.keys.each(i, yield)
 	}
 	i := n.child(k)
-	if !n.children[i].ascend(k, after, yield) {
+	if !ascend(n.children[i], k, after, yield) {
 		return false
 	}
 	for _, child := range n.children[i+1:] {
-		if !child.all(yield) {
+		if !allKeys(child, yield) {
 			return false
 		}
 	}
 	return true
 }
 
-func (n *node[K, P]) all(yield func(K) bool) bool {
+func allKeys[K any, P page[K, P]](n *node[K, P], yield func(K) bool) bool {
 	if n.children == nil {
 		return n.keys.each(0, yield)
 	}
 	for _, child := range n.children {
-		if !child.all(yield) {
+		if !allKeys(child, yield) {
 			return false
 		}
 	}

@@ -44,7 +44,7 @@ func (b *NamesBuilder) Names() Names {
 		var above []*node[string, packed]
 		var parent *node[string, packed]
 		for _, child := range level {
-			bound := child.at(0)
+			bound := keyAt(child, 0)
 			if parent == nil || len(parent.children) == maxChildren || (len(parent.children) >= 3 && len(parent.keys)+len(bound)+1 >= innerPages*leafBytes) {
 				parent = new(node[string, packed])
 				above = append(above, parent)
@@ -74,14 +74,15 @@ func (b *TableBuilder[K, E]) Add(x E) {
 	*last = append(*last, x)
 }
 
-// MoveTo moves the entries to t.
-func (b *TableBuilder[K, E]) MoveTo(t *Table[K, E]) {
+// MoveTo moves the entries to a table.
+func (b *TableBuilder[K, E]) MoveTo(to *Table[K, E]) {
+	t := to.content()
 	n := t.n
 	for _, run := range b.runs {
 		n += len(run)
 	}
 	for meanLoad*t.buckets < uint64(n) {
-		t.split()
+		split(t)
 	}
 	// Adding the entries one region of the table at a time keeps that region in the processor's cache.
 	type hashed struct {
@@ -103,8 +104,8 @@ func (b *TableBuilder[K, E]) MoveTo(t *Table[K, E]) {
 	b.runs = nil
 	for _, region := range regions {
 		for _, x := range region {
-			if first := t.slot(t.index(x.hash)); (*first).hasTag(tag(x.hash)) {
-				t.Put(x.entry)
+			if first := t.slot(t.index(x.hash)); hasTag(*first, tag(x.hash)) {
+				to.Put(x.entry)
 			} else { // the key is new, so the entry needn't be read
 				add(t.epoch, first, tag(x.hash), x.entry)
 				t.n++
@@ -113,6 +114,6 @@ func (b *TableBuilder[K, E]) MoveTo(t *Table[K, E]) {
 	}
 }
 
-func (b *bucket[K, E]) hasTag(tag uint8) bool {
-	return b != nil && (slices.Contains(b.tags[:b.n], tag) || b.next.hasTag(tag))
+func hasTag[K comparable, E Keyed[K]](b *bucket[K, E], tag uint8) bool {
+	return b != nil && (slices.Contains(b.tags[:b.n], tag) || hasTag(b.next, tag))
 }

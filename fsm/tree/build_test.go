@@ -26,7 +26,7 @@ func TestBuilders(t *testing.T) {
 				entries.Add(entry[string, int]{want[i], i})
 			}
 			built, m := names.Names(), NewMap[string, int](&e)
-			entries.MoveTo(&m.now)
+			entries.MoveTo(asTable(m))
 			e.Bump()
 			s := built
 			for _, i := range r.Perm(n) {

@@ -15,7 +15,7 @@ func TestGetAll(t *testing.T) {
 	}
 	var all []entry[int, int]
 	for some := range slices.Chunk(keys, Together) {
-		all = m.now.GetAll(all, some)
+		all = asTable(m).GetAll(all, some)
 	}
 	for _, k := range keys {
 		if all[k] != (entry[int, int]{k, -k}) {

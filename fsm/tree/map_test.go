@@ -36,7 +36,7 @@ func checkSnap(t *testing.T, s Snap[string, int], want map[string]int) {
 
 // checkShape fails the test unless every entry is in its bucket, no other entry is left, and the directory has no
 // unused nodes.
-func checkShape(t *testing.T, s *Table[string, entry[string, int]]) {
+func checkShape(t *testing.T, s *table[string, entry[string, int]]) {
 	t.Helper()
 	n := 0
 	for i := range s.buckets {
@@ -193,7 +193,7 @@ func TestChainVersions(t *testing.T) {
 			const ops = 6_000
 			for op := range ops {
 				k, growing := rng.IntN(60), op/(ops/6)%2 == 0
-				b, i := first.find(tag(k), k)
+				b, i := find(first, tag(k), k)
 				if _, had := model[k]; had != (b != nil) {
 					t.Fatalf("op %d: find(%d) found the key: %v, want %v", op, k, b != nil, had)
 				}
@@ -302,4 +302,8 @@ func TestWritesInPlace(t *testing.T) {
 	if within > 2 || across < 8 { // one page each, and a path of several nodes each
 		t.Errorf("insert and delete of a name: %v allocations within an epoch, %v across", within, across)
 	}
+}
+
+func asTable[K comparable, V any](m *Map[K, V]) *Table[K, entry[K, V]] {
+	return (*Table[K, entry[K, V]])(&m.now)
 }

@@ -20,7 +20,7 @@ type Names struct{ root *node[string, packed] }
 func (s Names) Len() int { return s.root.len() }
 
 // Has reports whether name is in the set.
-func (s Names) Has(name string) bool { return s.root.has(name) }
+func (s Names) Has(name string) bool { return has(s.root, name) }
 
 // Insert returns the set with name, and whether name is new. It stores a copy of name. It panics if name is empty.
 func (s Names) Insert(e *Epoch, name string) (Names, bool) {
@@ -40,7 +40,7 @@ func (s Names) Delete(e *Epoch, name string) (Names, bool) {
 // After yields the names after name in ascending order. The name itself needn't be in the set. All names come after the
 // empty string.
 func (s Names) After(name string) iter.Seq[string] {
-	return func(yield func(string) bool) { s.root.ascend(name, true, yield) }
+	return func(yield func(string) bool) { ascend(s.root, name, true, yield) }
 }
 
 // packed is a page of strings. Each string is a field: its length as a uvarint, followed by its bytes. A string with a value is the

@@ -22,7 +22,7 @@ func NewSet[K any](cmp func(a, b K) int) Set[K] { return Set[K]{cmp: cmp} }
 func (s Set[K]) Len() int { return s.root.len() }
 
 // Has reports whether k is in the set.
-func (s Set[K]) Has(k K) bool { return s.root.has(k) }
+func (s Set[K]) Has(k K) bool { return has(s.root, k) }
 
 // Insert returns the set with k, and whether k is new.
 func (s Set[K]) Insert(e *Epoch, k K) (Set[K], bool) {
@@ -41,7 +41,7 @@ func (s Set[K]) Min() (k K, ok bool) {
 	if s.root == nil {
 		return k, false
 	}
-	return s.root.at(0), true
+	return keyAt(s.root, 0), true
 }
 
 // Max returns the highest key, or false if the set is empty.
@@ -49,18 +49,18 @@ func (s Set[K]) Max() (k K, ok bool) {
 	if s.root == nil {
 		return k, false
 	}
-	return s.root.at(s.root.n - 1), true
+	return keyAt(s.root, s.root.n-1), true
 }
 
 // At returns the key at position i. It panics unless 0 <= i < Len.
-func (s Set[K]) At(i int) K { return s.root.at(i) }
+func (s Set[K]) At(i int) K { return keyAt(s.root, i) }
 
 // Rank returns the number of keys below k, which needn't be in the set.
-func (s Set[K]) Rank(k K) int { return s.root.rank(k) }
+func (s Set[K]) Rank(k K) int { return rankOf(s.root, k) }
 
 // Ascend yields the keys in ascending order, starting with from or the next higher one.
 func (s Set[K]) Ascend(from K) iter.Seq[K] {
-	return func(yield func(K) bool) { s.root.ascend(from, false, yield) }
+	return func(yield func(K) bool) { ascend(s.root, from, false, yield) }
 }
 
 // sorted is a page of keys in a slice. It includes the order, because a node has no other access to it.

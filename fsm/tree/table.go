@@ -13,7 +13,11 @@ import (
 // it, each at most once per epoch.
 //
 // Only one goroutine, the writer, may use a Table. Any number can read a copy of it after the next Bump.
-type Table[K comparable, E Keyed[K]] struct {
+type Table[K comparable, E Keyed[K]] table[K, E]
+
+// table is the content of a Table or Map. Its operations are functions, because Go would compile
+// each method twice for each kind of Map, whether it is called or not.
+type table[K comparable, E Keyed[K]] struct {
 	epoch   *Epoch
 	seed    maphash.Seed
 	dir     directory // of *bucket
@@ -43,16 +47,24 @@ type bucket[K comparable, E Keyed[K]] struct {
 
 // NewTable returns an empty table that uses e. The hash has a random seed, so that nobody can choose keys that collide.
 func NewTable[K comparable, E Keyed[K]](e *Epoch) Table[K, E] {
-	return Table[K, E]{epoch: e, seed: maphash.MakeSeed(), buckets: 1}
+	return Table[K, E](newTable[K, E](e))
 }
 
+func newTable[K comparable, E Keyed[K]](e *Epoch) table[K, E] {
+	return table[K, E]{epoch: e, seed: maphash.MakeSeed(), buckets: 1}
+}
+
+func (t *Table[K, E]) content() *table[K, E] { return (*table[K, E])(t) }
+
 // Get returns the entry with the key k.
-func (t *Table[K, E]) Get(k K) (x E, ok bool) {
+func (t *Table[K, E]) Get(k K) (x E, ok bool) { return get(t.content(), k) }
+
+func get[K comparable, E Keyed[K]](t *table[K, E], k K) (x E, ok bool) {
 	if t.n == 0 {
 		return x, false
 	}
 	h := t.hash(k)
-	if b, i := t.bucket(t.index(h)).find(tag(h), k); b != nil {
+	if b, i := find(t.bucket(t.index(h)), tag(h), k); b != nil {
 		return b.entries[i], true
 	}
 	return x, false
@@ -63,7 +75,9 @@ const Together = 16
 
 // GetAll appends the entries with the keys, which must exist. In a large table it is faster than Get: each step is a loop without
 // branches, so that the processor waits for the memory of all keys at the same time.
-func (t *Table[K, E]) GetAll(to []E, keys []K) []E {
+func (t *Table[K, E]) GetAll(to []E, keys []K) []E { return getAll(t.content(), to, keys) }
+
+func getAll[K comparable, E Keyed[K]](t *table[K, E], to []E, keys []K) []E {
 	var (
 		hashes  [Together]uint64
 		firsts  [Together]*bucket[K, E]
@@ -80,7 +94,7 @@ func (t *Table[K, E]) GetAll(to []E, keys []K) []E {
 		buckets[i] = *firsts[i]
 	}
 	for i := range keys {
-		to = append(to, buckets[i].firstWith(tag(hashes[i])))
+		to = append(to, firstWith(&buckets[i], tag(hashes[i])))
 	}
 	found := to[len(to)-len(keys):]
 	for i, x := range found {
@@ -88,7 +102,7 @@ func (t *Table[K, E]) GetAll(to []E, keys []K) []E {
 	}
 	for i, k := range keys {
 		if got[i] != k {
-			found[i], _ = t.Get(k)
+			found[i], _ = get(t, k)
 		}
 	}
 	return to
@@ -99,13 +113,15 @@ func (t *Table[K, E]) Len() int { return t.n }
 
 // All yields all entries. The order differs in each process.
 func (t *Table[K, E]) All() iter.Seq2[K, E] {
-	return func(yield func(K, E) bool) {
-		for i := range t.buckets {
-			for b := t.bucket(i); b != nil; b = b.next {
-				for _, x := range b.entries[:b.n] {
-					if !yield(x.Key(), x) {
-						return
-					}
+	return func(yield func(K, E) bool) { allEntries(t.content(), yield) }
+}
+
+func allEntries[K comparable, E Keyed[K]](t *table[K, E], yield func(K, E) bool) {
+	for i := range t.buckets {
+		for b := t.bucket(i); b != nil; b = b.next {
+			for _, x := range b.entries[:b.n] {
+				if !yield(x.Key(), x) {
+					return
 				}
 			}
 		}
@@ -114,34 +130,36 @@ func (t *Table[K, E]) All() iter.Seq2[K, E] {
 
 // Put adds x, or replaces the entry with its key.
 func (t *Table[K, E]) Put(x E) {
-	if old := t.addOrFind(x.Key(), x); old != nil {
+	if old := addOrFind(t.content(), x.Key(), x); old != nil {
 		*old = x
 	}
 }
 
 // addOrFind adds x if its key k is new. Otherwise it returns the existing entry for writing.
-func (t *Table[K, E]) addOrFind(k K, x E) *E {
+func addOrFind[K comparable, E Keyed[K]](t *table[K, E], k K, x E) *E {
 	h := t.hash(k)
 	first := t.slot(t.index(h))
-	if b, i := (*first).find(tag(h), k); b != nil {
+	if b, i := find(*first, tag(h), k); b != nil {
 		return &writableChain(t.epoch, first, b).entries[i]
 	}
 	add(t.epoch, first, tag(h), x)
 	t.n++
 	if uint64(t.n) > meanLoad*t.buckets {
-		t.split()
+		split(t)
 	}
 	return nil
 }
 
 // Delete deletes the entry with the key k, and returns it.
-func (t *Table[K, E]) Delete(k K) (x E, ok bool) {
+func (t *Table[K, E]) Delete(k K) (x E, ok bool) { return deleteKey(t.content(), k) }
+
+func deleteKey[K comparable, E Keyed[K]](t *table[K, E], k K) (x E, ok bool) {
 	if t.n == 0 {
 		return x, false
 	}
 	h := t.hash(k)
 	at := t.index(h)
-	b, i := t.bucket(at).find(tag(h), k)
+	b, i := find(t.bucket(at), tag(h), k)
 	if b == nil {
 		return x, false
 	}
@@ -150,14 +168,14 @@ func (t *Table[K, E]) Delete(k K) (x E, ok bool) {
 	removeEntry(first, writableChain(t.epoch, first, b), i)
 	t.n--
 	if t.buckets > 1 && 2*uint64(t.n) < meanLoad*t.buckets {
-		t.merge()
+		merge(t)
 	}
 	return x, true
 }
 
 // split adds a bucket. It moves those entries there that have the new bucket's address. They all come from one older
 // bucket.
-func (t *Table[K, E]) split() {
+func split[K comparable, E Keyed[K]](t *table[K, E]) {
 	last := t.buckets
 	t.buckets++
 	mask := addressMask(t.buckets)
@@ -180,7 +198,7 @@ func (t *Table[K, E]) split() {
 }
 
 // merge undoes the last split.
-func (t *Table[K, E]) merge() {
+func merge[K comparable, E Keyed[K]](t *table[K, E]) {
 	last := t.buckets - 1
 	to := t.slot(last & (addressMask(t.buckets) >> 1))
 	for b := t.bucket(last); b != nil; b = b.next {
@@ -193,18 +211,18 @@ func (t *Table[K, E]) merge() {
 }
 
 // bucket returns bucket i, or nil if it is empty.
-func (t *Table[K, E]) bucket(i uint64) *bucket[K, E] { return (*bucket[K, E])(t.dir.at(i)) }
+func (t *table[K, E]) bucket(i uint64) *bucket[K, E] { return (*bucket[K, E])(t.dir.at(i)) }
 
 // slot returns the place of bucket i for writing.
-func (t *Table[K, E]) slot(i uint64) **bucket[K, E] {
+func (t *table[K, E]) slot(i uint64) **bucket[K, E] {
 	return (**bucket[K, E])(unsafe.Pointer(t.dir.slot(t.epoch, i)))
 }
 
-func (t *Table[K, E]) hash(k K) uint64 { return maphash.Comparable(t.seed, k) }
+func (t *table[K, E]) hash(k K) uint64 { return maphash.Comparable(t.seed, k) }
 
 // index returns the address of the bucket for hash h: the low bits of h, with one bit less if that bucket doesn't exist
 // yet.
-func (t *Table[K, E]) index(h uint64) uint64 {
+func (t *table[K, E]) index(h uint64) uint64 {
 	mask := addressMask(t.buckets)
 	if i := h & mask; i < t.buckets {
 		return i
@@ -219,7 +237,7 @@ func addressMask(buckets uint64) uint64 { return 1<<bits.Len64(buckets-1) - 1 }
 func tag(h uint64) uint8 { return uint8(h >> 56) }
 
 // find returns the bucket and index of k in the chain, or nil.
-func (b *bucket[K, E]) find(tag uint8, k K) (*bucket[K, E], int) {
+func find[K comparable, E Keyed[K]](b *bucket[K, E], tag uint8, k K) (*bucket[K, E], int) {
 	for ; b != nil; b = b.next {
 		for i := range b.tags[:b.n] {
 			if b.tags[i] == tag && b.entries[i].Key() == k {
@@ -231,7 +249,7 @@ func (b *bucket[K, E]) find(tag uint8, k K) (*bucket[K, E], int) {
 }
 
 // firstWith returns the first entry with the tag. The chain must have one.
-func (b *bucket[K, E]) firstWith(tag uint8) E {
+func firstWith[K comparable, E Keyed[K]](b *bucket[K, E], tag uint8) E {
 	for ; ; b = b.next {
 		if i := slices.Index(b.tags[:b.n], tag); i >= 0 {
 			return b.entries[i]
