@@ -47,7 +47,7 @@ func leftoverShare(maxData, other int64) int64 {
 // Surplus returns about limit paths at most, which a leader should reap before they are due, so
 // that past holders stay within their share of maxData. The cost is proportional to limit.
 func (m *Machine) Surplus(maxData int64, limit int) []string {
-	return m.State.(*state).surplus(maxData, limit)
+	return m.writer.surplus(maxData, limit)
 }
 
 func (s *state) surplus(maxData int64, limit int) (paths []string) {
