@@ -7,9 +7,9 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"go/types"
 	"iter"
 	"net"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -558,15 +558,17 @@ func TestRulesCoverAll(t *testing.T) {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}
-		file := ok(parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution))(t)
+		source := ok(os.ReadFile(name))(t)
+		file := ok(parser.ParseFile(token.NewFileSet(), name, source, parser.SkipObjectResolution))(t)
+		text := func(e ast.Expr) string { return string(source[e.Pos()-file.FileStart : e.End()-file.FileStart]) }
 		for _, d := range file.Decls {
 			f, ok := d.(*ast.FuncDecl)
-			if !ok || !f.Name.IsExported() || f.Type.Params.NumFields() == 0 || types.ExprString(f.Type.Params.List[0].Type) != "context.Context" {
+			if !ok || !f.Name.IsExported() || f.Type.Params.NumFields() == 0 || text(f.Type.Params.List[0].Type) != "context.Context" {
 				continue
 			}
 			full := f.Name.Name
 			if f.Recv != nil {
-				receiver := strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*")
+				receiver := strings.TrimPrefix(text(f.Recv.List[0].Type), "*")
 				if !ast.IsExported(receiver) && receiver != "tree" {
 					continue
 				}

@@ -5,8 +5,8 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"go/types"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -183,12 +183,17 @@ func guardedFuncs(t *testing.T) (names []string) {
 		if strings.HasSuffix(path, "_test.go") {
 			continue
 		}
-		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+		source, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, source, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)
 		}
 		typeOf := func(f *ast.Field) string {
-			name := strings.TrimLeft(types.ExprString(f.Type), "*.")
+			text := source[f.Type.Pos()-file.FileStart : f.Type.End()-file.FileStart]
+			name := strings.TrimLeft(string(text), "*.")
 			if strings.Contains(name, ".") {
 				return name
 			}

@@ -1,4 +1,6 @@
-package layers_test
+// Package mactypes checks that the main module compiles on macOS. It is outside that module, so
+// that the plain tests need not compile go/types.
+package mactypes
 
 import (
 	"bytes"
