@@ -6,16 +6,16 @@ func init() {
 		{"memory-replay-spins", "a start that can't read its log panics or never ends", []edit{
 			{"internal/cluster/replica/core/core.go", `if err != nil && c.Replaying() {`, `if err != nil && !errors.Is(err, ErrNoFiles) && c.Replaying() {`},
 			{"internal/cluster/replica/replica.go", `if r.core.Replaying() {`, `if false {`},
-		}, "internal/cluster/replica"},
+		}, "internal/cluster/member:TestReplay"},
 		{"memory-uncommitted-summaries", "a start treats its uncommitted entries as committed", []edit{
 			{"internal/cluster/storage/recover.go", `log.entries[:r.HardState.GetCommit()-r.Base.Index]`, `log.entries`},
-		}, "internal/cluster/replica"},
+		}, "internal/cluster/member:TestReplay"},
 		{"memory-replay-loses-events", "the replay of a long log drops the event history", []edit{
 			{"internal/cluster/replica/replica.go", `opt.Config.OnReplayed = r.storeHistory`, ``},
-		}, "internal/cluster/replica"},
+		}, "internal/cluster/member:TestReplay"},
 		{"memory-history-waits", "only a checkpoint stores events", []edit{
 			{"internal/cluster/replica/replica.go", `r.startArchiver()`, ``},
-		}, "internal/cluster/replica"},
+		}, "internal/cluster/member:TestReplay"},
 		{"memory-replaced-events", "events of a replaced state are stored beside those of the snapshot", []edit{
 			{"internal/cluster/member/disk.go", `d.installing.Store(true)`, ``},
 		}, "internal/cluster/member"},
