@@ -188,6 +188,9 @@ var openAPIDoc = sync.OnceValues(func() (*openapi3.T, error) {
 	return doc, doc.Validate(context.Background(), openapi3.IsOpenAPI31OrLater())
 })
 
+// cachedSchemas keeps the validator from compiling a schema again for each value.
+var cachedSchemas = openapi3.WithJSONSchema2020Cache(new(openapi3.JSONSchema2020Cache))
+
 // closeObjects forbids unknown fields in each schema. The document allows them in responses, but the tests must notice one that it lacks.
 func closeObjects(v any) {
 	switch v := v.(type) {
@@ -252,7 +255,8 @@ func requestInput(doc *openapi3.T, rt *route, arg string, req *http.Request, bod
 		Route: &routers.Route{Spec: doc, Path: path, PathItem: item, Method: method, Operation: item.GetOperation(method)},
 		Options: &openapi3filter.Options{
 			AuthenticationFunc: openapi3filter.NoopAuthenticationFunc, IncludeResponseStatus: true,
-			ExcludeResponseBody: strings.HasPrefix(req.Header.Get("Accept"), "text/event-stream"),
+			ExcludeResponseBody:     strings.HasPrefix(req.Header.Get("Accept"), "text/event-stream"),
+			SchemaValidationOptions: []openapi3.SchemaValidationOption{cachedSchemas},
 		},
 	}
 }
@@ -288,7 +292,7 @@ func checkProblem(t testing.TB, doc *openapi3.T, resp *http.Response, body []byt
 		return
 	}
 	schema := doc.Components.Schemas["Problem"].Value
-	if err := schema.VisitJSON(v, openapi3.EnableJSONSchema2020()); err != nil {
+	if err := schema.VisitJSON(v, openapi3.EnableJSONSchema2020(), cachedSchemas); err != nil {
 		t.Errorf("the problem is not as described: %v\n%s", err, body)
 	}
 }
