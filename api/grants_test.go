@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // Tests of the rules for everything that can be held, on a healthy cluster.
@@ -119,6 +121,7 @@ func TestKindsDiffer(t *testing.T) {
 // TestKeyPinsRelease: a release without a token means the same grant whenever it is repeated with
 // its key, also if that was none.
 func TestKeyPinsRelease(t *testing.T) {
+	testenv.Long(t)
 	forEachGrant(t, func(o *outage, k grantKind) {
 		if k.tokenless == "" {
 			return
@@ -168,6 +171,7 @@ func TestOneKeyForAJob(t *testing.T) {
 
 // TestRenewURLAsPath: a program may treat the URL of a renewal as a path, and add its token.
 func TestRenewURLAsPath(t *testing.T) {
+	testenv.Long(t)
 	forEachGrant(t, func(o *outage, k grantKind) {
 		s := o.session()
 		g := o.acquire(s, k)
@@ -251,6 +255,7 @@ func TestRetryWithKey(t *testing.T) {
 
 // TestTimeCountsFromGrant: a grant lasts for the time that it reports, however old its lease is, and however long it has waited.
 func TestTimeCountsFromGrant(t *testing.T) {
+	testenv.Long(t)
 	forEachGrant(t, func(o *outage, k grantKind) {
 		s := o.oldLease()
 		g := o.want(201, s, k.acquire)
@@ -319,6 +324,7 @@ func TestAmbiguousRequest(t *testing.T) {
 // TestHolderWithoutPermissions: a holder can keep and give up what it has, although it may no
 // longer write there, or even read.
 func TestHolderWithoutPermissions(t *testing.T) {
+	testenv.Long(t)
 	for _, perms := range []string{"r", "a"} {
 		forEachGrant(t, func(o *outage, k grantKind) {
 			s := o.session()

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // metric returns a value of the good member.
@@ -36,6 +38,7 @@ func (o *outage) entries(f func()) int {
 // TestCostOfHandover counts the entries for entering a line, and from a release to the next grant. Requests that are sent together can
 // be split by chance, so the lowest counts of 5 to 30 rounds decide. The grants outlast their request sessions.
 func TestCostOfHandover(t *testing.T) {
+	testenv.Long(t)
 	for _, x := range []struct {
 		request string
 		enter   int

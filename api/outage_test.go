@@ -16,6 +16,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/coord-kv/coord/coord/coordtest"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // Tests with real members, of what a member does for a client before, during and after an outage.
@@ -186,6 +187,7 @@ const (
 // A client that hangs up or is sent away during an outage has no nodes afterwards. A holder that
 // was sent away first has one ttl to stop.
 func TestOutageLeavesNothing(t *testing.T) {
+	testenv.Long(t)
 	for name, c := range map[string]struct{ holder, request string }{
 		"lock":          {lock, lock + "?wait=9m"},
 		"semaphore":     {semaphore, semaphore + "&wait=9m"},
@@ -240,6 +242,7 @@ func TestOutageClosesSession(t *testing.T) {
 // A client gets at another member what it has waited for or held. The first member doesn't take it back, whether its removal is
 // on its way (a short outage) or still to be sent.
 func TestMovedClientKeepsGrant(t *testing.T) {
+	testenv.Long(t)
 	for _, length := range []time.Duration{0, 12 * time.Second} {
 		for verb, request := range map[string]string{"lock": lock, "campaign": election} {
 			release := strings.Replace(request, "POST", "DELETE", 1)
@@ -348,6 +351,7 @@ func TestMovedSession(t *testing.T) {
 // What a connection holds ends with it, also if the client has renewed it meanwhile. Only a renewal after the connection has
 // ended takes it over.
 func TestRenewedHold(t *testing.T) {
+	testenv.Long(t)
 	for _, c := range []struct {
 		hold, renew string
 		status      int

@@ -11,6 +11,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // A small response of a large subtree needs no turn. It isn't shared either, which would take a
@@ -50,6 +51,7 @@ func TestSmallReadsOfLargeSubtrees(t *testing.T) {
 }
 
 func TestPollBeginsWithLargeState(t *testing.T) {
+	testenv.Long(t)
 	for _, test := range []struct {
 		children, bytes int
 		fits            bool

@@ -69,7 +69,7 @@ func blocksOf(t *testing.T, language string) (all []string) {
 
 // TestWebSocketDocsBrowser runs the script of the page with Node, whose WebSocket works like that of a browser.
 func TestWebSocketDocsBrowser(t *testing.T) {
-	testenv.NeedProcesses(t)
+	testenv.Long(t)
 	node, err := exec.LookPath("node")
 	if err != nil {
 		t.Skip("node isn't installed, so the script of docs/websocket.md is not run")
