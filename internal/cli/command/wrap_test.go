@@ -37,31 +37,40 @@ func TestOutOfTouch(t *testing.T) {
 func TestLostBeforeStart(t *testing.T) {
 	testenv.NeedProcesses(t)
 	t.Parallel()
-	cluster := coordtest.Start(t, 1, coordtest.InMemory())
 	for _, final := range []bool{false, true} {
 		t.Run(fmt.Sprint("final=", final), func(t *testing.T) {
 			t.Parallel()
+			cluster := coordtest.Start(t, 1, coordtest.InMemory())
+			operator := cluster.Client(t)
+			setShortestTTL := func(ttl time.Duration) {
+				body := fmt.Appendf(nil, `{"session_min":%q}`, ttl)
+				request := &coord.Request{Method: "PUT", Path: "/v1/cluster/limits", Body: body}
+				if _, err := operator.Do(t.Context(), request); err != nil {
+					t.Error(err)
+				}
+			}
+
 			var out strings.Builder
 			a := &Invocation{Cmd: &cobra.Command{}, Globals: &Globals{
 				Timeout: time.Minute, Quiet: true, Endpoints: cluster.Endpoints(), extra: []coord.Option{coord.WithDialer(cluster.Dialer())},
 			}}
 			a.IO.Out, a.IO.Err = &out, io.Discard
-			w := &WrapFlags{ttl: 4 * time.Second}
+			w := &WrapFlags{ttl: 600 * time.Millisecond}
+			setShortestTTL(w.ttl)
 			grants := 0
 			releases := 0
 			err := w.Obtain(t.Context(), a, Acquisition{
 				Get: func(_ context.Context, s *coord.Session) error {
 					grants++
 					if grants == 1 {
-						w.ttl = time.Minute
+						setShortestTTL(time.Minute) // the next session must last
 						cluster.PauseSession(s.ID())
-						for time.Until(s.ValidUntil()) >= s.TTL()/2 {
-							<-time.After(time.Until(s.ValidUntil()) - s.TTL()/2)
-						}
+						<-time.After(s.TTL() / 2)
 					}
 					return nil
 				},
 				Use: func(s *coord.Session) error {
+					defer cluster.ResumeSession(s.ID()) // or closing the client waits for a timeout
 					h := Hold{What: `lock "a"`, Ctx: t.Context(), Final: final, Release: func(context.Context) error { releases++; return nil }}
 					return w.RunProgram(t.Context(), a, s, h, []string{"echo", "ran"})
 				},
