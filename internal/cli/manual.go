@@ -110,7 +110,16 @@ func readManual(args []string) (string, error) {
 
 func readPage(name string) (page string, ok bool) {
 	source, err := docs.Pages.ReadFile(name + ".md")
-	return testMark.ReplaceAllString(string(source), "$1"), err == nil
+
+	var text strings.Builder
+	text.Grow(len(source))
+	for line := range strings.Lines(string(source)) {
+		if strings.Contains(line, "```") { // the pattern is slow, and a search reads every page
+			line = testMark.ReplaceAllString(line, "$1")
+		}
+		text.WriteString(line)
+	}
+	return text.String(), err == nil
 }
 
 // testMark matches the first line of a code block with words after its language, which are for the tests of the examples.
