@@ -209,7 +209,7 @@ func TestFileReachesProgram(t *testing.T) {
 
 	seeds := uint64(40)
 	if testenv.Sample(t) {
-		seeds = 3
+		seeds = 1
 	}
 	for seed := range seeds {
 		for _, format := range []string{"yaml", "json", "toml", "properties", "env"} {

@@ -26,15 +26,19 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/watch"
 )
 
 // TestRoundTrip builds an application's nodes through both ports, also in the directories of the
 // recipes. After a loss, each way back must restore all attributes but zxids, times and versions.
 func TestRoundTrip(t *testing.T) {
-	const seeds = 2
+	seeds := 2
 	dirs := strings.Fields(`/app /config /locks /elections /queues /services /counters /once /barriers
 		/double-barriers /latches /fences /groups`)
+	if testenv.Sample(t) {
+		seeds, dirs = 1, dirs[:5]
+	}
 
 	for seed := range uint64(seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

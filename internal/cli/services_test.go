@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/discovery"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/test/testenv"
 )
@@ -78,9 +80,12 @@ func TestRegisterEnds(t *testing.T) {
 		t.Errorf("interrupted: exit %d:\n%s", code, p.err.String())
 	}
 	p = registered("--", "sleep", "600")
-	if r := execute(t.Context(), "", "service", "register", "web", "--port", "80", "--id", "a", "--ttl", "1s", "-e", url, "--", "sleep", "600"); r.code != 125 ||
-		!strings.HasSuffix(r.err, "next: give another --id, or --replace to take this one\n") {
-		t.Errorf("the id is taken: exit %d:\n%s", r.code, r.err)
+	const hint = "next: give another --id, or --replace to take this one\n"
+	if !testenv.Sample(t) { // with a program, the wait for the other session takes real seconds
+		r := execute(t.Context(), "", words("service register web --port 80 --id a --ttl 1s -e "+url+" -- sleep 600")...)
+		if r.code != 125 || !strings.HasSuffix(r.err, hint) {
+			t.Errorf("the id is taken: exit %d:\n%s", r.code, r.err)
+		}
 	}
 	second := registered("--replace")
 	if code := p.wait(t); code != command.ExitLost || !strings.Contains(p.err.String(), "so sleep was stopped") {
@@ -92,6 +97,19 @@ func TestRegisterEnds(t *testing.T) {
 	if code := second.wait(t); code != command.ExitConflict {
 		t.Errorf("deregistered: exit %d:\n%s", code, second.err.String())
 	}
+
+	// This comes last, because the first signal.Notify of a process must happen outside a bubble.
+	withClient(t, "the id is taken", func(d *drill, c *coord.Client) {
+		other := discovery.Instance{Service: "web", ID: "a", Address: "127.0.0.1", Port: 80}
+		_, err := discovery.Register(d.Context(), d.wrap(c), other)
+		d.check(err)
+		d.Setenv("COORD_SESSION", "")
+
+		r := d.shell("coord service register web --address 127.0.0.1 --port 80 --id a")
+		if r.code != command.ExitConflict || !strings.HasSuffix(r.err, hint) {
+			d.Errorf("got %+v, want a conflict and %q", r, hint)
+		}
+	})
 }
 
 // A program that hangs doesn't answer its check in time, and is critical for that.

@@ -43,7 +43,12 @@ func TestProposalsWork(t *testing.T) {
 		t.Skip("there is no bash to paste into")
 	}
 	url := startMember(t)
-	for _, name := range []string{"plain", "two words", "it's $(false) `false` \"x\"", "-x", "--", "a\u202eb\\", "*", "~", "#x", "größer"} {
+	names := []string{"it's $(false) `false` \"x\"", "-x", "plain", "two words", "--", "a\u202eb\\", "*", "~", "#x", "größer"}
+	if testenv.Sample(t) {
+		names = names[:2]
+	}
+
+	for _, name := range names {
 		for _, line := range [][]string{
 			{"create", "/new" + name + "/x", "va lue"}, // "new", so that the parent is missing
 			{"create", "/new" + name},
