@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestAgainstModel sends the same random requests to the state machine and to the model, and compares all results,
@@ -30,6 +31,9 @@ func TestAgainstModel(t *testing.T) {
 	}
 	seed, outlived := uint64(0), 0
 	for ; seed < 25 || !covered(); seed++ {
+		if seed == 2*uint64(MaxLevel) && testenv.Sample(t) {
+			return // each state version has had two histories, which don't cover every verb
+		}
 		if seed == atMost {
 			t.Fatalf("still not covered: done %v, refused %v", done, refused)
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestFloodOfNames: for nine days, clients take more locks a day than the share has room for.
@@ -19,6 +20,10 @@ func TestFloodOfNames(t *testing.T) {
 		"recurring users": func(int) string { return fmt.Sprint("/locks/user-", rng.IntN(perDay)) },
 		"busy names":      func(n int) string { return fmt.Sprint("/locks/shard-", n%10) },
 	} {
+		if name != "orders" && testenv.Sample(t) {
+			continue
+		}
+
 		t.Run(name, func(t *testing.T) {
 			c := newOldClient(t, 8)
 			c.maxData = maxData
