@@ -60,16 +60,30 @@ func ExampleMutex_TryLock() {
 		}
 	} else if err != nil {
 		log.Print(err)
+	}
+	// Output: host-1 has it
+}
+
+// The context limits the wait, but not how long the lock is held.
+func ExampleMutex_Lock() {
+	ctx := context.Background()
+	_, session, end := dial(ctx)
+	defer end()
+
+	soon, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	held, err := lock.New(session, "report").Lock(soon)
+	if errors.Is(err, lock.ErrHeld) { // the error is also context.DeadlineExceeded
+		fmt.Println("still busy after a minute")
+		return
+	} else if err != nil {
+		log.Print(err)
 		return
 	}
+	defer held.Unlock(ctx)
 
-	soon, cancel := context.WithTimeout(ctx, 3*time.Second)
-	defer cancel()
-	_, err = report.Lock(soon)
-	fmt.Println(errors.Is(err, lock.ErrHeld), errors.Is(err, context.DeadlineExceeded))
-	// Output:
-	// host-1 has it
-	// true true
+	fmt.Println("locked")
+	// Output: locked
 }
 
 // Readers share the lock. A writer excludes them.

@@ -33,6 +33,10 @@ func Example() {
 		return nil
 	}
 
+	err = queue.New(client, "jobs").Configure(ctx, queue.Limits{RetryDelay: 100 * time.Millisecond})
+	if err != nil {
+		log.Fatal(err)
+	}
 	_, err = queue.New(client, "jobs").Push(ctx, []byte("resize cat.png"), queue.Priority(9))
 	if err != nil {
 		log.Fatal(err)
