@@ -250,6 +250,7 @@ func dialSlowly(t *testing.T, cluster *coordtest.Cluster, subprotocol string) *w
 }
 
 func TestBulkKeepsOrderOfJSON(t *testing.T) {
+	testenv.Long(t)
 	const last = 100
 	slowBubble(t, 1, 3e4, func(t *testing.T, cluster *coordtest.Cluster) {
 		ws := dialSlowly(t, cluster, "coord.v1.json")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // beforeInstall calls a function before each installation of a snapshot.
@@ -72,6 +73,7 @@ func TestCatchUpWithOneState(t *testing.T) {
 
 // If that snapshot is damaged at the last moment, the member names the file, and catches up after another start.
 func TestDamagedSnapshotWithOneState(t *testing.T) {
+	testenv.Long(t)
 	c, last := leaveBehind(t)
 	n3 := c.nodes[2]
 	n3.cfg.Intercept = func(o *replica.Options) {
