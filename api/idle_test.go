@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/coord/queue"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // writes returns a number that grows by one with each write.
@@ -118,6 +119,7 @@ func TestIdleWorkerKeepsLease(t *testing.T) {
 // TestNoWorkerStarves: while items come one at a time, all take turns: a Go client, and the requests at each member. The leader's have
 // a lease, so they would win each race.
 func TestNoWorkerStarves(t *testing.T) {
+	testenv.Long(t)
 	for _, perMember := range []int{1, 20} {
 		inOutage(t, fmt.Sprint(perMember, " at each member"), func(o *outage) {
 			const items = 40

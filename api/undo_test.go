@@ -7,11 +7,13 @@ import (
 
 	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestUndoLargerThanFreeJournal: the records of an undo don't push out those that it still needs. The deletion takes most of the
 // journal, and the client's memory is so small that the undo reads it in several parts.
 func TestUndoLargerThanFreeJournal(t *testing.T) {
+	testenv.Long(t)
 	const nodes = 1900
 	f := newFixture(t, func(c *Config) { c.Limits.AnswerBytes = 1200 << 10 })
 	dir := "/" + strings.Repeat("d", 300)

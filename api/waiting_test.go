@@ -15,6 +15,7 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/watch"
 )
 
@@ -48,6 +49,7 @@ func (f *fixture) moveIntoLine() {
 
 // TestWaiterLosesRights: the request fails with the reason, and leaves its line, also in a state version that denies it the deletion.
 func TestWaiterLosesRights(t *testing.T) {
+	testenv.Long(t)
 	readOnly := slices.Concat(only("ops"), []op.ACL{{Perms: op.Read, Scheme: "user", ID: "shop"}})
 	for name, x := range map[string]struct {
 		change op.Op

@@ -9,10 +9,12 @@ import (
 	"weak"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestWaitKeepsNoState: a view keeps all data that is replaced later, and no budget counts that.
 func TestWaitKeepsNoState(t *testing.T) {
+	testenv.Long(t)
 	const hello = `{"id":1,"op":"hello","session":{"ttl":"1m"}}`
 	for name, test := range map[string]struct {
 		before, request string

@@ -434,6 +434,7 @@ func TestWebSocketPingFlood(t *testing.T) {
 // TestWebSocketSendsAndNeverReads: if a client sends requests and never reads, the server stops reading from it instead
 // of buffering the responses.
 func TestWebSocketSendsAndNeverReads(t *testing.T) {
+	testenv.Long(t)
 	f := newFixture(t, func(c *Config) { c.Limits.WriteTimeout = 300 * time.Millisecond })
 	f.must("PUT", "/v1/nodes/big", strings.Repeat("x", 1<<20))
 	b := f.dialBin()

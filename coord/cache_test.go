@@ -268,6 +268,7 @@ func TestCacheWithBacklog(t *testing.T) {
 
 // TestCacheOfRestlessNode: a node changes faster than the link carries its events, so no event has its data. The copy moves on anyway.
 func TestCacheOfRestlessNode(t *testing.T) {
+	testenv.Long(t)
 	clustertest.Run(t, 1, func(w *clustertest.World) {
 		dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 			c, err := w.Cluster.Dialer()(ctx, network, addr)

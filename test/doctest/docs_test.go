@@ -50,21 +50,16 @@ func TestMain(m *testing.M) {
 // patience is the maximum time for each step, also on a very slow machine.
 const patience = 2 * time.Minute
 
-// firstPages are those that a new user follows. Their examples run also in a quick run of the tests.
-var firstPages = []string{"README.md", "getting-started.md"}
-
-// TestExamples runs the examples of every page.
+// TestExamples runs the examples of every page. A quick run has only the README's.
 func TestExamples(t *testing.T) {
 	t.Parallel()
 	testenv.NeedPrograms(t, "curl", "gzip", "gunzip")
 	for _, name := range pages(t, "README.md", "docs/*.md", "docs/internals/*.md") {
 		t.Run(strings.TrimPrefix(strings.TrimPrefix(name, root+"/"), "docs/"), func(t *testing.T) {
-			// The tutorial waits for an expiry, and the other tests run meanwhile. As a parallel
-			// subtest, it would begin after them.
-			if !slices.Contains(firstPages, filepath.Base(name)) {
+			if name != root+"/README.md" {
 				testenv.Long(t)
-				t.Parallel()
 			}
+			t.Parallel()
 
 			p := &page{t: t, dir: t.TempDir(), notes: t.TempDir(), ports: map[string]int{}}
 			for _, b := range blocks(readPage(t, name)) {

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestMessagesNameNoFiles: a user of a package or the image has no docs/. So messages and help texts use manual.Ref.
@@ -123,6 +125,7 @@ var namedByReleases = map[string][]string{
 
 // TestPagesNamedByReleases: what a release points to still leads to the right text.
 func TestPagesNamedByReleases(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	for link, words := range namedByReleases {
 		text := strings.ToLower(printManual(t, "docs/"+link))
@@ -136,6 +139,7 @@ func TestPagesNamedByReleases(t *testing.T) {
 
 // TestManualInShippedFiles: each coord manual that alerts, the chart and other shipped files name prints a text.
 func TestManualInShippedFiles(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	command := regexp.MustCompile("[`\"]coord manual ([\\w -]+)[`\"]")
 	found := 0

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 func jsonText(body, name string) string {
@@ -119,6 +121,7 @@ func TestRestore(t *testing.T) {
 
 // TestBackupSecrets: no kind of backup has a token or the secret of a session, and downloads are in the audit log.
 func TestBackupSecrets(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	c, p, ops, shop := startClosed(t)

@@ -46,6 +46,7 @@ func TestConfigFile(t *testing.T) {
 // TestRefusedConfigurations: a member with an invalid configuration reports the reason and where it is. Its exit code
 // tells whether a retry can help.
 func TestRefusedConfigurations(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "coord.yaml")

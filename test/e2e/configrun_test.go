@@ -128,6 +128,7 @@ trap 'cat "$0"' HUP; trap 'exit 6' USR1; cat "$0"; while :; do sleep 0.05; done`
 // TestConfigRunRetries: while one file can't be written, the other files and the program stay as they are, and the
 // command retries.
 func TestConfigRunRetries(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	dir := t.TempDir()
@@ -217,6 +218,7 @@ func TestConfigWatch(t *testing.T) {
 }
 
 func TestConfigRunExitCodes(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	c.configured(`{"limit":"1"}`)
@@ -252,6 +254,7 @@ func TestConfigRunExitCodes(t *testing.T) {
 // TestConfigRunReloadAtBadMoment: a reload doesn't end a program for good that has no handler yet. The program then gets the
 // signal later, or is started again.
 func TestConfigRunReloadAtBadMoment(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	for _, script := range []string{
@@ -274,6 +277,7 @@ func TestConfigRunReloadAtBadMoment(t *testing.T) {
 
 // TestConfigRunChangeDuringShutdown: a change doesn't limit the time that the program takes after SIGTERM.
 func TestConfigRunChangeDuringShutdown(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	c.configured(`{"limit":"1"}`)

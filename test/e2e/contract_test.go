@@ -71,6 +71,7 @@ func TestContractOfShell(t *testing.T) {
 
 // TestContractOfSeveralLocks: a command that loses one lock while it waits for another doesn't start its program beside the new holder.
 func TestContractOfSeveralLocks(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c, d := startCluster(t, 1), newDiary(t)
 	c.command("locks", "acquire", "b", "--ttl", "10m").says(0)
@@ -86,6 +87,7 @@ func TestContractOfSeveralLocks(t *testing.T) {
 // TestContractOfOperator: a transfer lets the leader finish before the named candidate begins, and an undo leaves it alone. An import
 // that overwrites the election needs force. It then stops the leader, and lets the next one in.
 func TestContractOfOperator(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	const election = "/shop/leader"
 	c, d := (&cluster{t: t, env: []string{"COORD_JOURNAL_SIZE=16MiB"}}).startMembers(t, 1), newDiary(t)
@@ -119,6 +121,7 @@ func TestContractOfOperator(t *testing.T) {
 // TestContractOfNestedCommands: under two commands, a transaction with a key takes effect once, in
 // the session of either.
 func TestContractOfNestedCommands(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	script := run(t, []string{"COORD_ENDPOINTS=http://" + c.members[0].http, "COORD_TIMEOUT=" + slowest.String()}, "sh", "-ec", `

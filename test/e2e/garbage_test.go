@@ -12,12 +12,14 @@ import (
 
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // TestGarbage counts what a member allocates for a set and a get of 100 bytes, from socket to socket. The member's other work
 // grows with the time, so each figure is the best of several attempts. The member is built without the race detector, which
 // would empty its pools, and runs without collections, which would too.
 func TestGarbage(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	const together, messages = 100, 50
 	p := (&cluster{t: t, env: append([]string{"GODEBUG=memprofilerate=0", "GOGC=off"}, steady...)}).startMembers(t, 1).members[0]

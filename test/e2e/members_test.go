@@ -123,6 +123,7 @@ func TestMembersOneThreeOne(t *testing.T) {
 
 // Two members join, one of them as a learner that serves. Then the leader and another initial member leave.
 func TestMembersThreeFiveThree(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 3)
 	n1 := c.members[0]

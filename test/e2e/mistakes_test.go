@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // emptyDirectory takes all files from a running member at once, and waits until a write has stalled it.
@@ -27,6 +29,7 @@ func (p *process) emptyDirectory(t *testing.T) {
 
 // The memory of the only member has the last copy of the data.
 func TestBackupAfterEmptiedDirectory(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	p, file := startCluster(t, 1).members[0], filepath.Join(t.TempDir(), "b")
 	p.must(t, "PUT", "/v1/nodes/kept", "x", nil)
@@ -37,6 +40,7 @@ func TestBackupAfterEmptiedDirectory(t *testing.T) {
 }
 
 func TestEmptiedDirectoryOfAnotherMember(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 3)
 	n1 := c.members[0]

@@ -17,6 +17,7 @@ import (
 // TestProxies runs the configurations of the manual with the real programs, and the usual ones that decode URLs. Behind each, a lock
 // has one holder, and a request is about the name that was sent, whatever that is.
 func TestProxies(t *testing.T) {
+	testenv.Long(t)
 	const keeps = "proxy_pass http://coord$coord_uri;"
 	for _, test := range []struct {
 		name, program string
@@ -35,9 +36,6 @@ func TestProxies(t *testing.T) {
 		}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			if test.decodes {
-				testenv.Long(t)
-			}
 			needProxy(t, test.program)
 			t.Parallel()
 			c := startCluster(t, 1)

@@ -34,6 +34,7 @@ func TestQueueConsumerKilled(t *testing.T) {
 
 // TestItemLost: if the item is taken away while a program works on it, the command reports that.
 func TestItemLost(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	c.command("queue", "push", "jobs", "one").says(0)
@@ -146,6 +147,7 @@ func TestWorkerDrains(t *testing.T) {
 // TestDrainEnds: a program that ignores SIGTERM is killed after the drain, and the attempt doesn't count. One that exceeds its time
 // limit during the drain has failed.
 func TestDrainEnds(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	c.command("queue", "push", "jobs", "one").says(0)

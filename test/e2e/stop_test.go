@@ -50,6 +50,7 @@ func TestBlockedLog(t *testing.T) {
 
 // TestLastMemberStops: a member without a majority doesn't wait for a write that can't commit.
 func TestLastMemberStops(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startZooKeeperPorts(t)
 	last := c.leader()

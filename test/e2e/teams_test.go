@@ -40,6 +40,7 @@ func (m *teams) seesOnlyItsOwn(urls ...string) {
 // TestPrefixRules: two teams create what they need, and stay apart on every port, in the past,
 // and after a restore. TestRights in package api has each route.
 func TestPrefixRules(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	dnsAddr := testenv.FreeAddr(t)
 	env := []string{"COORD_DNS_LISTEN=" + dnsAddr, "COORD_JOURNAL_SIZE=64MiB", smallSegments}

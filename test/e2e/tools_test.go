@@ -84,6 +84,7 @@ func needNginx(t *testing.T) {
 // TestNginxFollows runs the template of the docs. nginx follows the instances, also while the newest version can't be used.
 // In an outage it starts from the fallback, and afterwards it follows again.
 func TestNginxFollows(t *testing.T) {
+	testenv.Long(t)
 	needNginx(t)
 	t.Parallel()
 	c := startCluster(t, 1)

@@ -122,6 +122,7 @@ func ended(t *testing.T, pid int) {
 const holding = `echo held; while :; do sleep 0.05; done`
 
 func TestLockExitCodes(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	plain := filepath.Join(t.TempDir(), "plain")
@@ -276,6 +277,7 @@ func TestLockSeveral(t *testing.T) {
 
 // TestWithinItself: a command that would wait for a command under which it runs fails at once.
 func TestWithinItself(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	nested := func(commands ...string) *command {
@@ -453,6 +455,7 @@ func TestLockDelay(t *testing.T) {
 
 // TestNobodyAnswers: a command that waits for a member reports it.
 func TestNobodyAnswers(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	r := c.talking("lock", "x", "--endpoints", "http://"+testenv.FreeAddr(t), "--", "true")

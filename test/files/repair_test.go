@@ -115,6 +115,7 @@ func TestStopAfterMove(t *testing.T) {
 // A file that is compressed while the member runs is replaced, and the result doesn't stop a start. If the member is down, the start says
 // what to undo.
 func TestCompressedFiles(t *testing.T) {
+	testenv.Long(t)
 	for _, kind := range []string{"old-log", "newest-log", "checkpoint", "manifest", "directory"} {
 		t.Run(kind, func(t *testing.T) {
 			prepared(t, cell{role: "single"}, func(t *testing.T, r *run) {

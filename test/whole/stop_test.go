@@ -8,12 +8,14 @@ import (
 
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/test/workload"
 )
 
 // TestStopKeepsGrants: a planned restart of a member is no worse for its holders than a crash. Each
 // kind of grant is held through each interface at the member that stops.
 func TestStopKeepsGrants(t *testing.T) {
+	testenv.Long(t)
 	for name, stop := range map[string]fault{"SIGTERM": terminate, "SIGKILL": crash(false)} {
 		t.Run(name, func(t *testing.T) {
 			setUp := func(w *world) { w.trustsLog = true }

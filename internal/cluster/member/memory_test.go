@@ -47,6 +47,7 @@ func leaveBehind(t *testing.T) (c *cluster, last op.Zxid) {
 
 // A member without memory for two states has freed its own before it loads a snapshot.
 func TestCatchUpWithOneState(t *testing.T) {
+	testenv.Long(t)
 	c, last := leaveBehind(t)
 	n3, installs := c.nodes[2], make(chan string, 10)
 	n3.cfg.Intercept = func(o *replica.Options) {
