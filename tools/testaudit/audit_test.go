@@ -59,7 +59,7 @@ func TestAudit(t *testing.T) {
 
 	const (
 		disk   = "p TestDisk: needs ext4 | the test takes long, so it needs -run, without -short\n"
-		hidden = "p TestHidden: no check has started this test of hidden_test.go\n"
+		hidden = "p TestHidden: no check that passed has run this test of hidden_test.go\n"
 	)
 	for _, c := range []struct{ exceptions, listed, verdict string }{
 		{"", disk + hidden, "failed"},
@@ -91,7 +91,7 @@ func TestUnusableRecords(t *testing.T) {
 		`{"Action":"pa`: "unexpected EOF",
 	} {
 		dir := t.TempDir()
-		write(t, filepath.Join(dir, "record"), content)
+		write(t, filepath.Join(dir, "record.json"), content)
 		if _, err := readRecords(dir); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("the record %q gives the error %v, want %q", content, err, want)
 		}
@@ -105,7 +105,7 @@ func record(t *testing.T, name string, args ...string) results {
 	if err != nil {
 		t.Fatalf("go test %s: %v\n%s", args, err, out)
 	}
-	write(t, "records/"+name, string(out))
+	write(t, "records/"+name+".json", string(out))
 
 	all, err := readRecords("records")
 	if err != nil {

@@ -31,8 +31,8 @@ const complete = ""
 
 func readRecords(dir string) (results, error) {
 	all := results{}
-	err := filepath.WalkDir(dir, func(name string, entry os.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
+	err := filepath.WalkDir(dir, func(name string, _ os.DirEntry, err error) error {
+		if err != nil || filepath.Ext(name) != ".json" {
 			return err
 		}
 		return all.read(name)
@@ -42,7 +42,8 @@ func readRecords(dir string) (results, error) {
 	}
 
 	if len(all) == 0 {
-		return nil, fmt.Errorf("%s has no record of a test; run the other checks first", dir)
+		return nil, fmt.Errorf("%s has no record of a test; run the other checks in the same call "+
+			"of .ci/run, or with the same directory in TEST_RECORDS", dir)
 	}
 	return all, nil
 }
@@ -119,7 +120,7 @@ func (r results) declare(file string) error {
 
 		t := test{path.Dir(file), f.Name.Name}
 		if _, seen := r[t]; !seen && testFunction.MatchString(t.name) {
-			r[t] = "no check has started this test of " + path.Base(file)
+			r[t] = "no check that passed has run this test of " + path.Base(file)
 		}
 	}
 	return nil
@@ -133,7 +134,9 @@ func (r results) pending() []string {
 	for t, reason := range r {
 		if reason != complete {
 			top, _, _ := strings.Cut(t.name, "/")
-			names[t.dir] = append(names[t.dir], top)
+			if !slices.Contains(names[t.dir], top) {
+				names[t.dir] = append(names[t.dir], top)
+			}
 		}
 	}
 
@@ -144,7 +147,7 @@ func (r results) pending() []string {
 	var lines []string
 	for _, dir := range dirs {
 		slices.Sort(names[dir])
-		pattern := strings.Join(slices.Compact(names[dir]), "|")
+		pattern := strings.Join(names[dir], "|")
 		lines = append(lines, fmt.Sprintf("./%s -run=^(%s)$", dir, pattern))
 	}
 	return lines
