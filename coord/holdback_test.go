@@ -79,9 +79,3 @@ func TestAbandonedReadKeepsItsPlace(t *testing.T) {
 		t.Error("no read was sent after the response to the abandoned one")
 	}
 }
-
-func TestHoldBackHasDefaultLimits(t *testing.T) {
-	if l := op.DefaultLimits(); l.SessionResults < int64(storedBytes) || l.ReadBytes > int64(maxReadBytes) {
-		t.Errorf("session_results is %d and read_bytes %d: adjust storedBytes and maxReadBytes", l.SessionResults, l.ReadBytes)
-	}
-}

@@ -37,7 +37,7 @@ func TestRoundTrip(t *testing.T) {
 	dirs := strings.Fields(`/app /config /locks /elections /queues /services /counters /once /barriers
 		/double-barriers /latches /fences /groups`)
 	if testenv.Sample(t) {
-		seeds, dirs = 1, dirs[:5]
+		seeds = 1
 	}
 
 	for seed := range uint64(seeds) {

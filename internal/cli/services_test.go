@@ -81,12 +81,13 @@ func TestRegisterEnds(t *testing.T) {
 	}
 	p = registered("--", "sleep", "600")
 	const hint = "next: give another --id, or --replace to take this one\n"
-	if !testenv.Sample(t) { // with a program, the wait for the other session takes real seconds
+	t.Run("the id of a program is taken", func(t *testing.T) {
+		testenv.Long(t) // with a program, the wait for the other session takes real seconds
 		r := execute(t.Context(), "", words("service register web --port 80 --id a --ttl 1s -e "+url+" -- sleep 600")...)
 		if r.code != 125 || !strings.HasSuffix(r.err, hint) {
 			t.Errorf("the id is taken: exit %d:\n%s", r.code, r.err)
 		}
-	}
+	})
 	second := registered("--replace")
 	if code := p.wait(t); code != command.ExitLost || !strings.Contains(p.err.String(), "so sleep was stopped") {
 		t.Errorf("replaced: exit %d:\n%s", code, p.err.String())
