@@ -114,6 +114,7 @@ func TestGoClientWithToken(t *testing.T) {
 
 // TestRulesHideOldEventsAndDNS: a restarted member applies its rules to the history. DNS answers only what anyone may read.
 func TestRulesHideOldEventsAndDNS(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	addr := testenv.FreeAddr(t)
 	c, p, ops, shop := startClosed(t, "COORD_DNS_LISTEN="+addr)

@@ -165,6 +165,7 @@ func TestBackupSecrets(t *testing.T) {
 
 // TestBackupShow deletes a subtree that is too large for one transaction, and creates it again from a backup.
 func TestBackupShow(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	p, dir := startCluster(t, 1).members[0], t.TempDir()
 	large := strings.Repeat("x", 600<<10)

@@ -50,6 +50,7 @@ func (c *cluster) awaitShown(word string, args ...string) {
 
 // TestContractOfShell: the steps of a script share the lease that its first lock has opened.
 func TestContractOfShell(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	script := run(t, []string{"COORD_ENDPOINTS=http://" + c.members[0].http, "COORD_TIMEOUT=" + slowest.String()}, "sh", "-c", `

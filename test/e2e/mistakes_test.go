@@ -52,6 +52,7 @@ func TestEmptiedDirectoryOfAnotherMember(t *testing.T) {
 }
 
 func TestCheckConfigOfRunningMember(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 2)
 	n1, file := c.members[0], filepath.Join(t.TempDir(), "coord.yaml")

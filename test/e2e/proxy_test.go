@@ -115,6 +115,7 @@ func tryNames(t *testing.T, endpoint, refuses string) {
 // TestProxiesCarryPolls: behind the configurations of the manual, more long polls can wait than
 // nginx's defaults allow, and a poll ends at the member when its client hangs up.
 func TestProxiesCarryPolls(t *testing.T) {
+	testenv.Long(t)
 	const polls = 300
 	for _, program := range []string{"nginx", "haproxy"} {
 		t.Run(program, func(t *testing.T) {

@@ -129,6 +129,7 @@ func TestQueueWorker(t *testing.T) {
 
 // TestWorkerDrains: with --drain, a running program finishes after SIGTERM, and the next item stays in the queue.
 func TestWorkerDrains(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	c.command("queue", "push", "jobs", "one").says(0)

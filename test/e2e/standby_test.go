@@ -18,6 +18,7 @@ import (
 
 // A standby follows the files of a real server, whose process and port are simulated.
 func TestStandby(t *testing.T) {
+	testenv.Long(t)
 	testenv.NeedLinux(t, "/proc, where a standby finds ZooKeeper's process")
 	t.Parallel()
 	check := func(err error) {

@@ -246,6 +246,7 @@ read end`, "sh", "a  b; $HOME *", binary)
 
 // TestLockSeveral: a command acquires all of its locks or none, always in the same order, and loses them together.
 func TestLockSeveral(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	c := startCluster(t, 1)
 	locks := func() string {

@@ -20,6 +20,7 @@ import (
 // A start would refuse a read-only directory, after which a supervisor gives up. So the members
 // stay, and go on when they can write again.
 func TestUnwritableMemberStays(t *testing.T) {
+	testenv.Long(t)
 	x := cell{"directory", "read-only", "write", "all"}
 	prepared(t, x, func(_ *testing.T, r *run) { r.play() })
 }
@@ -27,6 +28,7 @@ func TestUnwritableMemberStays(t *testing.T) {
 // The first error doesn't always show that a start would refuse the directory: a file system may
 // become read-only because of that error.
 func TestProtectedMemberStays(t *testing.T) {
+	testenv.Long(t)
 	for name, protect := range map[string]func(*machine){
 		"read-only": func(m *machine) { m.readOnly = true },
 		"denied":    func(m *machine) { m.denied = []vfs.Kind{vfs.OpCreate, vfs.OpOpen} },
@@ -153,6 +155,7 @@ func (r *run) expectOutOfTheWay(m *machine) {
 
 // mv between two volumes copies the directory, and deletes it. Either directory must have every acknowledged write.
 func TestMoveToAnotherVolume(t *testing.T) {
+	testenv.Long(t)
 	for _, role := range []string{"single", "all"} {
 		t.Run(role, func(t *testing.T) {
 			prepared(t, cell{"directory", "deleted", "write", role}, func(t *testing.T, r *run) {
