@@ -1,5 +1,6 @@
-// Testaudit reads the records that .ci/record has written into DIR, which are the output of
-// "go test -json". Run it in the root of the checkout.
+// Command testaudit finds the tests that CI has not run in full. It reads the records that
+// .ci/record has written into DIR, which are the output of "go test -json". It trusts that they
+// are those of the current source. Run it in the root of the checkout.
 //
 //	testaudit pending DIR            prints each package that has skipped or sampled tests, with a
 //	                                 pattern of these tests for -run
