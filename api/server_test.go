@@ -16,7 +16,6 @@ import (
 	"net/http"
 	"os"
 	"runtime"
-	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
@@ -28,8 +27,6 @@ import (
 
 // TestMain looks for goroutines that a test has left behind.
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(400) // the live heap is small, and each fixture leaves much garbage
-
 	code := m.Run()
 	if left := leftovers(); left != "" {
 		fmt.Fprintf(os.Stderr, "goroutines were left behind:\n%s\n", left)

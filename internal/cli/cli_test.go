@@ -15,7 +15,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
@@ -43,8 +42,6 @@ const slowest = 2 * time.Minute
 
 // TestMain hides the user's settings, and sets a timeout that suits a slow machine.
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(400) // the live heap is small, and each command leaves much garbage
-
 	dir, err := os.MkdirTemp("", "coord-cli")
 	if err != nil {
 		panic(err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -64,7 +63,6 @@ func TestFleet(t *testing.T) {
 	}
 	testenv.NeedLinux(t, "the test reads the memory of processes")
 	testenv.NeedLoopbackRange(t)
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the clients share the CPU with the members
 	limit := newFleetMemory(t)
 	rows := []string{fleetHeader}
 	for _, kind := range fleetKinds {

@@ -1,5 +1,7 @@
 // Package testenv skips tests that the machine can't run, reserves ports, and hides differences between Linux and macOS. Tests
 // may assume only Go and the POSIX shell and utilities.
+//
+// A test binary that imports it collects garbage less often, unless GOGC is set.
 package testenv
 
 import (

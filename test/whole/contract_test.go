@@ -32,7 +32,6 @@ func TestContract(t *testing.T) {
 			s.seeds /= 10
 		}
 		t.Run(s.name, func(t *testing.T) {
-			defer collectRarely()()
 			counts, first := map[string]int{}, chooseFirstSeed()
 			for n := range uint64(s.seeds) {
 				t.Run(fmt.Sprint(first+n), func(t *testing.T) { run(t, s.scenario, first+n, counts) })

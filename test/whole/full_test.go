@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -114,7 +113,6 @@ var sample = []string{
 // TestFull shows that a cluster can leave each limit. The name of a subtest is LIMIT/FILLER/PORT/EVENT.
 func TestFull(t *testing.T) {
 	testenv.Long(t)
-	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	for _, c := range cells() {
 		if *allCells || slices.Contains(sample, c.name()) {
 			t.Run(c.name(), c.run)

@@ -30,7 +30,6 @@ const (
 // level off, and a month later the tree must be as it was, apart from what users have stored.
 func TestSteadyUse(t *testing.T) {
 	testenv.Long(t)
-	defer collectRarely()()
 
 	setUp := func(w *world) { w.options = []string{fmt.Sprint("--max-data=", steadyMaxData, "B")} }
 	run(t, scenario{"steady", setUp, playSteadyUse}, chooseFirstSeed(), map[string]int{})

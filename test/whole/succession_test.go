@@ -20,7 +20,6 @@ import (
 // TestHolders plays the table of package holders. All cells of a column share a cluster. With an
 // odd seed, the holders use a follower, and with an even one the leader.
 func TestHolders(t *testing.T) {
-	defer collectRarely()()
 	counts, first := map[string]int{}, chooseFirstSeed()
 	sample := []string{"token is removed", "program shuts its client down"}
 

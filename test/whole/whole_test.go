@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -37,7 +36,6 @@ const stormsPerRound = 12
 // TestWhole plays each scenario. The name of a subtest is the scenario and the seed.
 func TestWhole(t *testing.T) {
 	testenv.Long(t)
-	defer collectRarely()()
 	first := chooseFirstSeed()
 	counts := map[string]int{}
 	end := time.Now().Add(*duration)
@@ -58,12 +56,6 @@ func TestWhole(t *testing.T) {
 		}
 	}
 	logCounts(t, counts)
-}
-
-// collectRarely trades memory for CPU time, until the returned function is called.
-func collectRarely() (restore func()) {
-	before := debug.SetGCPercent(400)
-	return func() { debug.SetGCPercent(before) }
 }
 
 // given reports whether the command line has a flag.
