@@ -87,11 +87,12 @@ func TestManualSearch(t *testing.T) {
 			t.Errorf("coord manual %s gives %+v; want exit code 3 and %q", words, r, want)
 		}
 
-		for _, m := range searchManual([]string{words}) {
-			text := searchable(m.args + " " + execute(t.Context(), "", strings.Fields("manual "+m.args)...).out)
+		for _, listed := range strings.Split(r.err, "\n  coord manual ")[1:] {
+			args, _, _ := strings.Cut(listed, "\n")
+			text := searchable(args + " " + execute(t.Context(), "", strings.Fields("manual "+args)...).out)
 			for word := range strings.FieldsSeq(words) {
 				if !strings.Contains(text, searchable(word)) {
-					t.Errorf("coord manual %s is listed, but lacks %q", m.args, word)
+					t.Errorf("coord manual %s is listed, but lacks %q", args, word)
 				}
 			}
 		}
