@@ -38,7 +38,7 @@ Exit code 3: the node doesn't exist. 6: you may not read all of the subtree.`,
 		ValidArgsFunction: pathThenFile(g),
 		RunE:              g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error { return export(ctx, a, args, in) }),
 	}
-	c.Flags().Var(momentFlag{&in.At}, "at", "export the subtree as it was at "+momentHelp)
+	c.Flags().Var(command.MomentFlag(&in.At), "at", "export the subtree as it was at "+command.MomentHelp)
 	c.Flags().BoolVar(&in.ForRestore, "for-restore", false, "add the next sequence numbers, and the time that is left of the delays of queues")
 	return g.WithFlags(c)
 }

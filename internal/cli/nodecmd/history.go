@@ -40,7 +40,7 @@ After a deletion, it also prints the coord undo that brings back the nodes. coor
 		}),
 	}
 	c.Flags().BoolVarP(&in.Recursive, "recursive", "R", false, "include the nodes below the path")
-	c.Flags().Var(momentFlag{&in.Since}, "since", "only changes after "+momentHelp)
+	c.Flags().Var(command.MomentFlag(&in.Since), "since", "only changes after "+command.MomentHelp)
 	c.Flags().IntVar(&in.Limit, "limit", in.Limit, "maximum number of changes, up to 1000")
 	command.ParamFlags(c, in)
 	c.AddCommand(newClearHistory(g))

@@ -51,7 +51,7 @@ prints the node in the format of /v1/nodes: text as "data", other bytes as "data
 	}
 	c.Flags().BoolVar(&raw, "raw", false, "print the exact bytes, like -o raw")
 	c.Flags().BoolVar(&stat, "stat", false, "also print the stat")
-	c.Flags().Var(momentFlag{&at}, "at", "print the data as it was at "+momentHelp)
+	c.Flags().Var(command.MomentFlag(&at), "at", "print the data as it was at "+command.MomentHelp)
 	command.Exclusive(c, "at", "stat")
 	return g.WithFlags(c)
 }

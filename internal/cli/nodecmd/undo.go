@@ -50,7 +50,7 @@ compared. 7: the history doesn't reach back that far.`,
 			usage := &command.Error{Code: command.ExitUsage, Next: "coord history -R " + command.Pasteable(in.Path)}
 			switch _, _, ok := history.ParseRange(in.Deleted); {
 			case (in.To == "") == (in.Deleted == ""):
-				usage.Err, usage.Why = errors.New("give either --deleted or --to"), "--deleted takes the zxids of a deletion, and --to "+momentHelp
+				usage.Err, usage.Why = errors.New("give either --deleted or --to"), "--deleted takes the zxids of a deletion, and --to "+command.MomentHelp
 			case in.Deleted != "" && !ok:
 				usage.Err, usage.Why = errors.New("--deleted is invalid"), "it takes the zxid of a deletion, or a range such as 4711-4720"
 			default:
@@ -60,7 +60,7 @@ compared. 7: the history doesn't reach back that far.`,
 		}),
 	}
 	c.Flags().StringVar(&in.Deleted, "deleted", "", "the zxid of the deletion to bring back, or the range of its requests, such as 4711-4720")
-	c.Flags().Var(momentFlag{&in.To}, "to", "the state to restore: "+momentHelp)
+	c.Flags().Var(command.MomentFlag(&in.To), "to", "the state to restore: "+command.MomentHelp)
 	o.addTo(c, "with --to, also take back the changes of recipes; begin although the undo exceeds a quota or max-data")
 	return g.WithFlags(c)
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -417,9 +416,9 @@ const (
 // the change for which it was stopped. reloaded says that the program has got the signal of --reload.
 func (s *configRunner) oversee(ctx context.Context, p *child.Process, changes <-chan *appConfig) (what string, reloaded bool) {
 	started := time.Now()
-	wait, instances := burst{}, "new instances"
+	wait, instances := command.Burst{}, "new instances"
 	var due, reloadDue <-chan time.Time
-	defer func() { s.wasDue = !wait.first.IsZero() }()
+	defer func() { s.wasDue = !wait.First.IsZero() }()
 	if s.notSaved != "" || s.newest != s.inUse || s.wasDue {
 		due = time.After(retryPause)
 	}
@@ -439,17 +438,17 @@ func (s *configRunner) oversee(ctx context.Context, p *child.Process, changes <-
 			reloaded = true
 			continue
 		case name := <-s.services.changed:
-			due, instances = time.After(wait.changed(time.Now(), s.settle, s.spread)), "the instances of "+name+" have changed"
+			due, instances = time.After(wait.Changed(time.Now(), s.settle, s.spread)), "the instances of "+name+" have changed"
 			continue
 		case s.newest = <-changes:
-			first := wait.first.IsZero()
-			due = time.After(wait.changed(time.Now(), s.settle, s.spread))
-			if first && wait.delay >= time.Second {
-				s.a.Note("version %d of %s will be applied in %s", s.newest.Version, s.app, (s.settle + wait.delay).Round(time.Second))
+			first := wait.First.IsZero()
+			due = time.After(wait.Changed(time.Now(), s.settle, s.spread))
+			if first && wait.Delay >= time.Second {
+				s.a.Note("version %d of %s will be applied in %s", s.newest.Version, s.app, (s.settle + wait.Delay).Round(time.Second))
 			}
 			continue
 		case <-due:
-			wait = burst{}
+			wait = command.Burst{}
 		}
 		version, before := s.inUse.Version, s.now
 		if pause := s.apply(ctx); pause > 0 {
@@ -526,27 +525,6 @@ func (s *configRunner) apply(ctx context.Context) (pause time.Duration) {
 
 // retryPause is the time until the next attempt after a file couldn't be written.
 const retryPause = 2 * time.Second
-
-// burst is a series of changes that follow each other quickly. The zero value has none.
-type burst struct {
-	first time.Time
-	delay time.Duration // random, so that not all machines restart at once
-}
-
-// changed returns how long to wait after a change: until there was no other one for settle, or at most maxSettles times
-// as long if the changes don't end, plus the random delay.
-func (b *burst) changed(now time.Time, settle, spread time.Duration) time.Duration {
-	if b.first.IsZero() {
-		b.first = now
-		if spread > 0 {
-			b.delay = rand.N(spread)
-		}
-	}
-	return min(settle, b.first.Add(maxSettles*settle).Sub(now)) + b.delay
-}
-
-// maxSettles limits the wait for the end of a burst, as a multiple of settle.
-const maxSettles = 10
 
 // followPause is the pause after a long poll has failed.
 const followPause = time.Second

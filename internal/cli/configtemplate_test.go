@@ -1,17 +1,26 @@
-package recipecmd
+package cli
 
 import (
+	"os"
 	"strings"
 	"testing"
-	"text/template"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 func TestTemplateLists(t *testing.T) {
-	values := map[string]string{
-		"numbers": `[1000000,1.10,18446744073709551615,null]`, "commas": "a, b", "none": "",
-		"yaml": `[{"port":80,"tls":{"on":false},"tags":null}]`, "java[0].port": "80", "java[0].tls.on": "false",
-		"whole": `["a"]`, "whole[0]": "b", "gap[0]": "x", "gap[2]": "y", "pages[404]": "z",
+	testenv.NeedProcesses(t)
+	t.Setenv("COORD_ENDPOINTS", startMember(t))
+	t.Chdir(t.TempDir())
+
+	set := execute(t.Context(), "", "config", "set", "shop",
+		`numbers=[1000000,1.10,18446744073709551615,null]`, "commas=a, b", "none=",
+		`yaml=[{"port":80,"tls":{"on":false},"tags":null}]`, "java[0].port=80", "java[0].tls.on=false",
+		`whole=["a"]`, "whole[0]=b", "gap[0]=x", "gap[2]=y", "pages[404]=z")
+	if set.code != 0 {
+		t.Fatalf("coord config set: %s", set.show())
 	}
+
 	const item = `{{if eq .port 80}}http{{end}}{{if .tls.on}}s{{end}}{{range index . "tags"}}?{{end}}{{end}}`
 	for text, want := range map[string]string{
 		`{{value "numbers" | parseJSON | join " "}}`:                           "1000000 1.10 18446744073709551615 ",
@@ -27,14 +36,19 @@ func TestTemplateLists(t *testing.T) {
 		`{{value "numbers" | join ","}}`:          "join: it needs a list; use parseJSON or split first",
 		`{{value "yaml" | parseJSON | join ","}}`: "join: the items are lists or mappings; use range",
 	} {
-		var b strings.Builder
-		err := template.Must(template.New("").Funcs(renderedFile{parsesJSON: true}.functions(values, nil)).Parse(text)).Execute(&b, nil)
-		got := b.String()
-		if err != nil {
-			_, got, _ = strings.Cut(err.Error(), "error calling ")
+		// Only a template that uses parseJSON gets indexed keys as lists.
+		if err := os.WriteFile("in", []byte(`{{$_ := parseJSON ""}}`+text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		r := execute(t.Context(), "", "config", "run", "shop", "--template", "in:out", "--", "cat", "out")
+		got := r.out
+		if r.code != 0 {
+			_, got, _ = strings.Cut(r.err, "error calling ")
+			got, _, _ = strings.Cut(got, "\n")
 		}
 		if got != want {
-			t.Errorf("%s: got %q, %v; want %q", text, got, err, want)
+			t.Errorf("%s gives %s\nwant %q", text, r.show(), want)
 		}
 	}
 }

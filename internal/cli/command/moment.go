@@ -1,7 +1,6 @@
-package nodecmd
+package command
 
 import (
-	"context"
 	"errors"
 	"math"
 	"regexp"
@@ -9,15 +8,19 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/spf13/pflag"
+
 	"github.com/coord-kv/coord/op"
 )
 
-const momentHelp = `a time such as 14:02 or "2026-03-01 14:02", "10m ago", or a zxid`
+// MomentHelp says what a [MomentFlag] takes.
+const MomentHelp = `a time such as 14:02 or "2026-03-01 14:02", "10m ago", or a zxid`
 
-var errNoMoment = errors.New("expected " + momentHelp)
+var errNoMoment = errors.New("expected " + MomentHelp)
 
-// momentFlag takes a moment as people write it, and stores it as the API takes it.
+// MomentFlag takes a moment as people write it, and stores it as the API takes it.
+func MomentFlag(p *string) pflag.Value { return momentFlag{p} }
+
 type momentFlag struct{ p *string }
 
 func (f momentFlag) String() string { return *f.p }
@@ -35,60 +38,27 @@ func parseMoment(s string, now time.Time) (string, error) {
 		digits, base = hex, 16
 	}
 	if z, err := strconv.ParseUint(digits, base, 63); err == nil {
-		return command.Decimal(op.Zxid(z)), nil
+		return Decimal(op.Zxid(z)), nil
 	}
 	if unixSeconds.MatchString(s) {
 		seconds, _ := strconv.ParseFloat(strings.TrimPrefix(s, "@"), 64)
-		return formatMoment(time.UnixMilli(int64(math.Round(seconds * 1000)))), nil
+		return FormatMoment(time.UnixMilli(int64(math.Round(seconds * 1000)))), nil
 	}
 	if t, ok := parseAge(s, now); ok {
-		return formatMoment(t), nil
+		return FormatMoment(t), nil
 	}
 	t, err := parseTime(s, now)
 	if err != nil {
 		return "", err
 	}
-	return formatMoment(t), nil
+	return FormatMoment(t), nil
 }
 
-func formatMoment(t time.Time) string { return string(op.Time(t.UnixMilli()).Append(nil)) }
+// FormatMoment returns a time as the API takes it.
+func FormatMoment(t time.Time) string { return string(op.Time(t.UnixMilli()).Append(nil)) }
 
 // unixSeconds matches the forms of a Unix time that can't be a zxid.
 var unixSeconds = regexp.MustCompile(`^(@\d{1,11}(\.\d+)?|\d{10}\.\d+)$`)
-
-// resolveNumber replaces a number that is above the cluster's zxid by the Unix time that it is, in seconds or milliseconds.
-func resolveNumber(ctx context.Context, a *command.Invocation, moment *string) error {
-	n, _ := strconv.ParseInt(*moment, 10, 64)
-	t, ok := asUnixTime(n, time.Now())
-	if !ok {
-		return nil
-	}
-	res, err := (&subtreeReader{a: a}).read(ctx, &op.Exists{Path: op.Root}, op.Linearizable)
-	e, refused := errors.AsType[*op.Error](err)
-	var zxid op.Zxid
-	switch {
-	case err == nil:
-		zxid = res.Zxid
-	case refused && e.Code == op.Denied: // a refusal has the zxid too
-		zxid = e.Zxid
-	default:
-		return command.Failed(err, "read the current zxid")
-	}
-	if op.Zxid(n) > zxid {
-		*moment = formatMoment(t)
-	}
-	return nil
-}
-
-// asUnixTime returns the time that n is, if that is in the ten years before tomorrow.
-func asUnixTime(n int64, now time.Time) (time.Time, bool) {
-	for _, t := range []time.Time{time.Unix(n, 0), time.UnixMilli(n)} {
-		if t.After(now.AddDate(-10, 0, 0)) && t.Before(now.AddDate(0, 0, 1)) {
-			return t, true
-		}
-	}
-	return time.Time{}, false
-}
 
 var (
 	agePart  = regexp.MustCompile(`^(\d+(?:\.\d+)?|an? ) ?([a-zµ]+),? ?`)
