@@ -12,7 +12,7 @@ import (
 	"github.com/coord-kv/coord/.ci/openapi/client"
 )
 
-//go:generate go tool oapi-codegen -package client -generate models,client -o client/client.go $COORD_URL/openapi.json
+//go:generate go run github.com/oapi-codegen/oapi-codegen/v2/cmd/oapi-codegen -package client -generate models,client -o client/client.go $COORD_URL/openapi.json
 
 func main() {
 	c, err := client.NewClientWithResponses(os.Args[1])
