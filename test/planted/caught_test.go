@@ -94,6 +94,7 @@ func (b *bug) overlay(t *testing.T) string {
 func gotool(command, overlay string, args ...string) (string, error) {
 	cmd := exec.Command("go", append([]string{command, "-overlay", overlay}, args...)...)
 	cmd.Dir = root
+	cmd.Env = append(cmd.Environ(), "RAPID_NOFAILFILE=true") // leave no files in the checkout
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
