@@ -15,21 +15,25 @@ import (
 
 // TestBusyLockNamesHolders: the error names the first holder, and counts the others.
 func TestBusyLockNamesHolders(t *testing.T) {
-	runDrill(t, 1, nil, func(d *drill) {
-		d.must("coord locks acquire one --owner a")
-		d.must("coord locks acquire two --owner a --limit 2")
-		d.must("coord locks acquire two --owner b --limit 2")
+	t.Setenv("COORD_ENDPOINTS", startMember(t))
+	acquire := func(args string) (token string) {
+		out := lockScript{t}.must(strings.Fields("locks acquire --ttl 1m -o raw " + args)...)
+		return regexp.MustCompile(`COORD_FENCING_TOKEN='?(\d+)`).FindStringSubmatch(out)[1]
+	}
+	one := acquire("one --owner a")
+	two := acquire("two --owner a --limit 2")
+	acquire("two --owner b --limit 2")
 
-		for args, want := range map[string]string{
-			"one":           `is held by a for 0s, token \d+\n`,
-			"two --limit 2": `is held by a for 0s, token \d+, and by 1 more\n`,
-		} {
-			r := d.shell("coord lock --try " + args + " -- true")
-			if !regexp.MustCompile(want).MatchString(r.err) {
-				d.Errorf("coord lock %s gives %s\nwant %s", args, r.show(), want)
-			}
+	const held = `is held by a for [\d.]+m?s, token `
+	for args, want := range map[string]string{
+		"one":           held + one + `\n`,
+		"two --limit 2": held + two + `, and by 1 more\n`,
+	} {
+		r := execute(t.Context(), "", strings.Fields("lock --try "+args+" -- true")...)
+		if !regexp.MustCompile(want).MatchString(r.err) {
+			t.Errorf("coord lock %s gives %s\nwant %s", args, r.show(), want)
 		}
-	})
+	}
 }
 
 // TestLockDoesNotWaitForItself: a command is refused exactly if the commands under which it runs
