@@ -1,37 +1,15 @@
 package cli
 
 import (
-	"context"
 	"fmt"
-	"net"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 )
-
-type slowConn struct {
-	net.Conn
-	delay time.Duration
-}
-
-func (c slowConn) Write(p []byte) (int, error) {
-	time.Sleep(c.delay)
-	return c.Conn.Write(p)
-}
-
-// slowly runs a command whose requests each take this long to reach the member.
-func (d *drill) slowly(delay time.Duration, args ...string) result {
-	dialer := coord.WithDialer(func(_ context.Context, _, addr string) (net.Conn, error) {
-		c, err := d.dial(nil, addr)
-		return slowConn{c, delay}, err
-	})
-	return execute(command.WithClientOptions(d.Context(), dialer), "", args...)
-}
 
 // TestQueuesOnSlowNetwork: --timeout limits each response, not the sum of them.
 func TestQueuesOnSlowNetwork(t *testing.T) {
