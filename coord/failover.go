@@ -96,6 +96,9 @@ func (c *Client) Do(ctx context.Context, r *Request) (*Answer, error) {
 	return c.failOver(ctx, r, r.hedge(), send)
 }
 
+// errNotTried is the error of an attempt whose turn came after a final error.
+var errNotTried = errors.New("not tried")
+
 // failOver is Do with another function for one attempt. If hedge is 0, one attempt runs at a time.
 func (c *Client) failOver(
 	ctx context.Context, r *Request, hedge time.Duration, try func(context.Context, endpoint.Endpoint, *Request) (*Answer, error),
@@ -108,11 +111,22 @@ func (c *Client) failOver(
 	}
 	_, bounded := ctx.Deadline()
 	seen := failures{cfg: c.cfg, bounded: bounded}
+	trying, stop := context.WithCancel(context.Background())
+	defer stop()
+
 	for round := 1; ; round++ {
 		list := set.ranked()
 		send := func(ctx context.Context, i int) (*Answer, error) {
+			if trying.Err() != nil {
+				return nil, errNotTried
+			}
+
 			ctx, cancel := share(ctx, len(list)-i)
 			defer cancel()
+			if hedge > 0 && len(list) > 1 && !r.harmless() {
+				ctx, cancel = windDown(ctx, trying)
+				defer cancel()
+			}
 			return try(ctx, list[i], r)
 		}
 		for a := range race(ctx, len(list), hedge, send, func(*Answer) {}) {
@@ -120,11 +134,19 @@ func (c *Client) failOver(
 				set.answered(list[a.i])
 				return a.got, nil
 			}
-			if retry := seen.add(list[a.i], r, a.err); !retry || ctx.Err() != nil {
-				return nil, seen.conclude(ctx, r)
+			if errors.Is(a.err, errNotTried) {
+				continue
+			}
+			if retry := seen.add(list[a.i], r, a.err); retry && ctx.Err() == nil {
+				continue
+			}
+
+			stop()
+			if settles(r, a.err) { // otherwise, the attempts in progress must tell their effects
+				break
 			}
 		}
-		if c.cfg.once {
+		if c.cfg.once || trying.Err() != nil {
 			return nil, seen.conclude(ctx, r)
 		}
 		pause := max(seen.pause, backoff(round, requestPause, c.cfg.float))
@@ -197,8 +219,12 @@ func (f *failures) add(at endpoint.Endpoint, r *Request, err error) (retry bool)
 		f.last[at] = err
 	}
 	if e, ok := err.(*Error); ok {
-		f.answer, f.pause = e, 0
 		f.inDoubt = f.inDoubt || e.Outcome == Unknown
+		if f.final && !settles(r, e) { // the refusal that has ended the request says more
+			return false
+		}
+
+		f.answer, f.pause = e, 0
 		again := errcode.Of(e.Code).Retry
 		if again == errcode.Later {
 			f.pause = time.Second // members always send this time as Retry-After
@@ -257,6 +283,10 @@ func (f *failures) conclude(ctx context.Context, r *Request) error {
 	}
 	switch {
 	case f.final && f.answer.Outcome == Decided:
+		if f.inDoubt && !settles(r, f.answer) { // the code stays, by which callers notice the session's end
+			f.answer.Outcome = Unknown
+			f.answer.Detail = "the session has ended, and an earlier attempt may have taken effect"
+		}
 		return f.answer
 	case f.inDoubt && !r.harmless():
 		if f.answer != nil && f.answer.Code == op.OutcomeUnknown {

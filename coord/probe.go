@@ -72,16 +72,11 @@ func (c *config) sendHedged(ctx context.Context, e endpoint.Endpoint, r *Request
 		}
 	}
 
-	// A refusal of one attempt says nothing about the effect of the other, unless both are invalid.
-	invalid := fromMember(result.err) && errcode.Of(codeOf(result.err)).Status == http.StatusBadRequest
-	if result.err != nil && twice.Load() && !r.harmless() && !invalid {
-		return nil, sentTwice{result.err}
+	if twice.Load() {
+		return result.got, withDoubt(r, result.err)
 	}
 	return result.got, result.err
 }
-
-// sentTwice is the error of a write with another attempt that may have taken effect.
-type sentTwice struct{ error }
 
 // betterPool replaces a silent pool by one that leads to another member or address. It returns nil
 // if it finds none. Concurrent requests share one search.

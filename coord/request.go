@@ -85,14 +85,23 @@ func (c *config) httpClient(
 	return &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }
 
-// send sends a request to one endpoint. If the endpoint answers with an error, it is an *Error.
+// send sends a request to one endpoint. If the endpoint answers with an error, it is or wraps an *Error.
 func (c *config) send(ctx context.Context, e endpoint.Endpoint, r *Request) (*Answer, error) {
+	var replayed atomic.Bool
+	if r.repeatable() && !r.harmless() { // net/http repeats other writes only if they weren't processed
+		ctx = traceReplays(ctx, &replayed)
+	}
+
 	start := time.Now()
 	before := c.authorization()
 	a, err := c.exchange(ctx, e, r)
 	if errors.Is(err, ErrUnauthenticated) && r.repeatable() && c.authorization() != before { // replaced during a long poll
 		a, err = c.exchange(ctx, e, r)
 	}
+	if replayed.Load() {
+		err = withDoubt(r, err)
+	}
+
 	member := ""
 	if a != nil {
 		member = a.Header.Get("Coord-Served-By")

@@ -1,0 +1,74 @@
+package coord
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptrace"
+	"sync/atomic"
+
+	"github.com/coord-kv/coord/internal/base/wakeup"
+	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/op"
+)
+
+// An HTTP write with an idempotency key may be sent more than once: by failOver, by sendHedged, and
+// by net/http. The refusal of one copy says nothing about the effect of another.
+
+// sentTwice is the error of a write with another copy that may have taken effect.
+type sentTwice struct{ error }
+
+func (e sentTwice) Unwrap() error { return e.error }
+
+// withDoubt returns the error of a request that has another copy without a response.
+func withDoubt(r *Request, err error) error {
+	if _, marked := err.(sentTwice); marked || err == nil || r.harmless() || isInvalid(err) {
+		return err
+	}
+	return sentTwice{err}
+}
+
+// settles reports whether a final error is the result of r, whatever became of its other copies.
+// A session takes its idempotency keys with it, so its end settles nothing.
+func settles(r *Request, err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	decided := ok && e.Outcome == Decided && e.Code != op.SessionExpired
+	return decided || r.harmless() || isInvalid(err)
+}
+
+// isInvalid reports whether a member has found a fault that all copies of the request have.
+func isInvalid(err error) bool {
+	return fromMember(err) && errcode.Of(codeOf(err)).Status == http.StatusBadRequest
+}
+
+// traceReplays sets replayed if net/http tries again after a request has got no response. It does
+// so if a used connection breaks, and returns only the last result. Preventing that would make a
+// client with a single attempt fail on each connection that a NAT has forgotten.
+func traceReplays(ctx context.Context, replayed *atomic.Bool) context.Context {
+	var pending atomic.Bool
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		WroteHeaders:         func() { pending.Store(true) },
+		GotFirstResponseByte: func() { pending.Store(false) },
+		GetConn:              func(string) { replayed.CompareAndSwap(false, pending.Load()) },
+	})
+}
+
+// windDown returns the context of an attempt, which ends when trying does. If the attempt has a
+// connection by then, it gets attemptTime more, because only its response can tell its effect.
+func windDown(ctx, trying context.Context) (context.Context, context.CancelFunc) {
+	var connected atomic.Bool
+	ctx, cancel := context.WithCancel(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
+	}))
+
+	forget := context.AfterFunc(trying, func() {
+		if connected.Load() {
+			_ = wakeup.Sleep(ctx, attemptTime) // fails if the attempt has ended
+		}
+		cancel()
+	})
+	return ctx, func() {
+		forget()
+		cancel()
+	}
+}
