@@ -182,8 +182,8 @@ func TestOutcomes(t *testing.T) {
 		{"refused", []http.HandlerFunc{trouble(403, op.Denied, op.Refused)}, op.Denied, op.Refused},
 		{"decided", []http.HandlerFunc{trouble(412, op.BadVersion, op.Decided)}, op.BadVersion, op.Decided},
 		{"lost, then decided", []http.HandlerFunc{hangUp, trouble(412, op.BadVersion, op.Decided)}, op.BadVersion, op.Decided},
-		{"expired", []http.HandlerFunc{trouble(410, op.SessionExpired, op.Decided)}, op.SessionExpired, op.Decided},
-		{"lost, then expired", []http.HandlerFunc{hangUp, trouble(410, op.SessionExpired, op.Decided)}, op.SessionExpired, op.Unknown},
+		{"no room for the key", []http.HandlerFunc{trouble(429, op.WindowFull, op.Decided)}, op.WindowFull, op.Decided},
+		{"lost, then no room", []http.HandlerFunc{hangUp, trouble(429, op.WindowFull, op.Decided)}, op.OutcomeUnknown, op.Unknown},
 		{"lost, then refused", []http.HandlerFunc{hangUp, trouble(403, op.Denied, op.Refused)}, op.OutcomeUnknown, op.Unknown},
 		{"unknown, then refused", []http.HandlerFunc{
 			trouble(504, op.OutcomeUnknown, op.Unknown), trouble(503, op.Draining, op.Refused),

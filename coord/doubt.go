@@ -29,12 +29,14 @@ func withDoubt(r *Request, err error) error {
 }
 
 // settles reports whether a final error is the result of r, whatever became of its other copies.
-// A session takes its idempotency keys with it, so its end settles nothing.
 func settles(r *Request, err error) bool {
 	e, ok := errors.AsType[*Error](err)
-	decided := ok && e.Outcome == Decided && e.Code != op.SessionExpired
-	return decided || r.harmless() || isInvalid(err)
+	return (ok && decides(e)) || r.harmless() || isInvalid(err)
 }
+
+// decides reports whether the cluster gives e to all copies of a write. With window_full, it may not
+// have stored the key, so a late copy can still find room.
+func decides(e *Error) bool { return e.Outcome == Decided && e.Code != op.WindowFull }
 
 // isInvalid reports whether a member has found a fault that all copies of the request have.
 func isInvalid(err error) bool {
@@ -57,18 +59,19 @@ func traceReplays(ctx context.Context, replayed *atomic.Bool) context.Context {
 // connection by then, it gets attemptTime more, because only its response can tell its effect.
 func windDown(ctx, trying context.Context) (context.Context, context.CancelFunc) {
 	var connected atomic.Bool
-	ctx, cancel := context.WithCancel(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+	ctx, cancel := context.WithCancelCause(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
 	}))
 
 	forget := context.AfterFunc(trying, func() {
-		if connected.Load() {
-			_ = wakeup.Sleep(ctx, attemptTime) // fails if the attempt has ended
+		if !connected.Load() {
+			cancel(nil)
+		} else if wakeup.Sleep(ctx, attemptTime) == nil {
+			cancel(context.DeadlineExceeded)
 		}
-		cancel()
 	})
 	return ctx, func() {
 		forget()
-		cancel()
+		cancel(nil)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -86,6 +87,7 @@ func TestWriteAtTwoEndpoints(t *testing.T) {
 		"first decides":     {slow(decided), denied, op.BadVersion, time.Second},
 		"first can't serve": {slow(trouble(503, op.NoQuorum, op.Refused)), denied, op.Denied, time.Second},
 		"frozen, denied":    {frozen, denied, op.OutcomeUnknown, hedgeDelay + attemptTime},
+		"room comes later":  {slow(good("{}")), trouble(429, op.WindowFull, op.Decided), op.OK, time.Second},
 		"frozen, decided":   {frozen, decided, op.BadVersion, hedgeDelay},
 		"frozen, invalid":   {frozen, trouble(400, op.BadPath, op.Refused), op.BadPath, hedgeDelay},
 	} {
@@ -98,6 +100,11 @@ func TestWriteAtTwoEndpoints(t *testing.T) {
 				err := s.within(time.Minute, writeRequest("k"))
 				if took := time.Since(began); codeOf(err) != test.want || took != test.took {
 					t.Errorf("got %v after %v, want %s after %v", err, took, test.want, test.took)
+				}
+
+				const reasons = "http://second:7070: denied: so it is; http://first:7070: no response in time"
+				if isCode(err, op.OutcomeUnknown) && !strings.HasSuffix(err.Error(), reasons) {
+					t.Errorf("got %q, want the reasons %q", err, reasons)
 				}
 			})
 		})

@@ -282,11 +282,7 @@ func (f *failures) conclude(ctx context.Context, r *Request) error {
 		silent += fmt.Sprintf("; the URL has %d bytes, which may be too long for a proxy", n)
 	}
 	switch {
-	case f.final && f.answer.Outcome == Decided:
-		if f.inDoubt && !settles(r, f.answer) { // the code stays, by which callers notice the session's end
-			f.answer.Outcome = Unknown
-			f.answer.Detail = "the session has ended, and an earlier attempt may have taken effect"
-		}
+	case f.final && decides(f.answer):
 		return f.answer
 	case f.inDoubt && !r.harmless():
 		if f.answer != nil && f.answer.Code == op.OutcomeUnknown {
@@ -294,7 +290,10 @@ func (f *failures) conclude(ctx context.Context, r *Request) error {
 		}
 		e := &Error{Code: op.OutcomeUnknown, Outcome: Unknown}
 		if f.answer != nil {
-			e.Path, silent = f.answer.Path, f.answer.Error()
+			e.Path = f.answer.Path
+			if !f.final || len(f.order) == 1 { // otherwise another endpoint may be the silent one
+				silent = f.answer.Error()
+			}
 		}
 		e.Detail = "it was sent, and the response was lost; in the end: " + silent
 		return e

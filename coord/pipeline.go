@@ -78,6 +78,7 @@ type call struct {
 	ordered     bool
 	read        *op.ReadOptions // nil for a write
 	maybeLogged bool            // may be in a member's log: it was sent and not refused
+	resent      bool            // maybeLogged was set before its last attempt
 	orphan      bool            // the caller no longer waits
 	resting     bool            // in restingLane
 	retried     bool            // it has been there
@@ -272,7 +273,7 @@ func (p *pipeline) send(b []byte, c *call) []byte {
 	}
 	p.calls[c.id] = c
 	p.count(c, +1)
-	c.maybeLogged = true
+	c.resent, c.maybeLogged = c.maybeLogged, true
 	c.size = len(b) - before
 	return b
 }
@@ -331,6 +332,8 @@ func (p *pipeline) reply(f *frame.Reply) verdict {
 		c.id = 0
 		p.retry(c, err)
 		return again(err) // the key makes a retry safe on this connection too
+	case err != nil && c.key != "" && c.resent && !decides(err):
+		err.Outcome = Unknown
 	}
 
 	if c.retried {

@@ -238,6 +238,25 @@ func TestKeyedWriteReportsLastingRefusal(t *testing.T) {
 	}
 }
 
+func TestNoRoomForKeyLeavesEarlierCopyInDoubt(t *testing.T) {
+	for lost, want := range map[bool]Outcome{false: Decided, true: Unknown} {
+		x := newPipe(t)
+		c := &call{o: &op.Delete{Path: "/a"}, key: "k", done: make(chan answer, 1)}
+		x.p.add(c)
+		x.sends("a=0 ack 0")
+		if lost {
+			x.p.detached(io.EOF)
+			x.attach(1)
+			x.sends("a=0 ack 0")
+		}
+
+		x.replies("a", fine, &op.Error{Code: op.WindowFull, Outcome: Decided})
+		if got := (<-c.done).result.Err.Outcome; got != want {
+			t.Errorf("connection lost: %t; the outcome is %s, want %s", lost, got, want)
+		}
+	}
+}
+
 // The reason for leaving ends up in the errors of calls, so it must not wrap a nil *Error.
 func TestLeavingAfterSuccess(t *testing.T) {
 	err := new(engine).follow(move, &op.Result{})

@@ -202,6 +202,9 @@ func roundTrip(client *http.Client, req *http.Request) (*http.Response, error) {
 	if err != nil && req.Context().Err() != nil && waits.Load() && !connected.Load() {
 		return nil, errNoConnection
 	}
+	if errors.Is(err, context.Canceled) && deadlinePassed(req.Context()) { // HTTP/2 drops the cause
+		return nil, context.DeadlineExceeded
+	}
 	return resp, err
 }
 

@@ -853,7 +853,8 @@ var Transport = class {
       if (!temporary.has(error) || now() + pause >= end || inDoubt && !repeatable) break;
       await scope.sleep(pause);
     }
-    const settled = problems.get(error)?.outcome === "decided" && error.code !== "session_expired";
+    const keyless = ["session_expired", "window_full"].includes(error.code);
+    const settled = problems.get(error)?.outcome === "decided" && !keyless;
     if (request.writes && inDoubt && !settled) {
       const detail = `${request.method} ${request.target} may have taken effect: ${error.message}`;
       const hint = "Repeat it only if it may take effect twice, or has a condition.";

@@ -65,7 +65,9 @@ export class Transport {
     }
 
     // A refusal says nothing of earlier attempts, and a lease takes its keys with it.
-    const settled = problems.get(error)?.outcome === "decided" && error.code !== "session_expired";
+    // After window_full, a late attempt can still find room for its key.
+    const keyless = ["session_expired", "window_full"].includes(error.code);
+    const settled = problems.get(error)?.outcome === "decided" && !keyless;
     if (request.writes && inDoubt && !settled) {
       const detail = `${request.method} ${request.target} may have taken effect: ${error.message}`;
       const hint = "Repeat it only if it may take effect twice, or has a condition.";

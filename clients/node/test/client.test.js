@@ -39,6 +39,15 @@ test("a write is retried at the next member with its key, and never without one"
   equal(times("POST /other").length, 1);
 });
 
+test("no room for a key leaves an earlier attempt in doubt", async () => {
+  const full = { code: "window_full", outcome: "decided" };
+  const responses = [full, SILENCE, full];
+  const { client } = fake((route) => (route.includes("nodes") ? responses.shift() : null));
+  for (const code of ["window_full", "outcome_unknown"]) {
+    await rejects(client.set("/a", ""), { code });
+  }
+});
+
 for (const [name, responses, call] of [
   ["200 calls", 0, (client) => Promise.any(Array.from({ length: 200 }, () => client.get("/")))],
   ["trying a lock", 1, (client) => client.lock("a", nothing, { waitMs: 0 })],

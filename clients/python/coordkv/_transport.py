@@ -81,7 +81,9 @@ class Transport:
             scope.cancelled.wait(pause)
 
         # A refusal says nothing of earlier attempts, and a lease takes its keys with it.
-        settled = error._outcome == "decided" and error.code != "session_expired"
+        # After window_full, a late attempt can still find room for its key.
+        keyless = error.code in ("session_expired", "window_full")
+        settled = error._outcome == "decided" and not keyless
         if request.writes and in_doubt and not settled:
             detail = f"{request.method} {request.target} may have taken effect: {error._summary}"
             hint = "Repeat it only if it may take effect twice, or has a condition."

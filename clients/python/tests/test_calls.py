@@ -72,6 +72,15 @@ class CallsTest(FakeCluster):
         self.assertEqual(first, retry)
         self.assertNotEqual(first, other)
 
+    def test_no_room_for_a_key_leaves_an_earlier_attempt_in_doubt(self):
+        full = coordkv.CoordError("window_full", "")
+        full._outcome = "decided"
+        self.failures["/v1/nodes"] = iter([full, unreachable("reset", sent=True), full])
+        for code in ("window_full", "outcome_unknown"):
+            with self.assertRaises(coordkv.CoordError) as raised:
+                self.client.set("/a", "1")
+            self.assertEqual(raised.exception.code, code)
+
     def test_write_without_a_key_is_sent_once(self):
         self.failures["/"] = iter([unreachable("reset", sent=True)])
         with self.assertRaises(coordkv.OutcomeUnknownError):
