@@ -332,8 +332,9 @@ func (p *pipeline) reply(f *frame.Reply) verdict {
 		c.id = 0
 		p.retry(c, err)
 		return again(err) // the key makes a retry safe on this connection too
-	case err != nil && c.key != "" && c.resent && !decides(err):
-		err.Outcome = Unknown
+	case err != nil && c.key != "" && c.resent && err.Outcome == Decided && !decides(err):
+		err.Outcome, err.Detail = Unknown, "an earlier attempt may still take effect; "+err.Detail
+		err.WithCause(ErrOutcomeUnknown)
 	}
 
 	if c.retried {

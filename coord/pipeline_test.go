@@ -251,8 +251,9 @@ func TestNoRoomForKeyLeavesEarlierCopyInDoubt(t *testing.T) {
 		}
 
 		x.replies("a", fine, &op.Error{Code: op.WindowFull, Outcome: Decided})
-		if got := (<-c.done).result.Err.Outcome; got != want {
-			t.Errorf("connection lost: %t; the outcome is %s, want %s", lost, got, want)
+		err := (<-c.done).result.Err
+		if err.Outcome != want || errors.Is(err, ErrOutcomeUnknown) != lost {
+			t.Errorf("connection lost: %t; got %v (%s), want %s", lost, err, err.Outcome, want)
 		}
 	}
 }
