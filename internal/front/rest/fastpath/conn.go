@@ -176,8 +176,15 @@ func (c *conn) Write(p []byte) (int, error) {
 	if len(rest) == 0 {
 		return len(p), nil
 	}
+
 	c.SetWriteDeadline(c.writeBy)
 	defer c.SetWriteDeadline(time.Time{})
+
+	// This may have replaced the deadline that ended the response, so the check comes second.
+	if c.response.expired.Load() {
+		return len(p) - len(rest), os.ErrDeadlineExceeded
+	}
+
 	n, err := c.Conn.Write(rest)
 	return len(p) - len(rest) + n, err
 }

@@ -203,6 +203,44 @@ func TestTimeouts(t *testing.T) {
 	})
 }
 
+// TestPassedWriteDeadline: the deadline also ends a response that isn't in a write at that moment.
+// It has no effect on the connection's next response.
+func TestPassedWriteDeadline(t *testing.T) {
+	const pieces = 2
+	piece := make([]byte, maxCopied+1)
+
+	for before := range pieces + 1 {
+		synctest.Test(t, func(t *testing.T) {
+			var written atomic.Int32
+			_, dial := servePipes(t, func(w http.ResponseWriter, _ *http.Request) {
+				write := func(count int) {
+					for range count {
+						if _, err := w.Write(piece); err == nil {
+							written.Add(1)
+						}
+					}
+				}
+
+				w.Header().Set("Content-Length", strconv.Itoa(pieces*len(piece)))
+				write(before)
+				if err := http.NewResponseController(w).SetWriteDeadline(time.Unix(1, 0)); err != nil {
+					t.Error(err)
+				}
+				write(pieces - before)
+			})
+			answers(dial(get + get))
+
+			want := before
+			if before == pieces { // the first response was complete, so the second one follows
+				want = 2 * pieces
+			}
+			if got := int(written.Load()); got != want {
+				t.Errorf("with a deadline after %d writes, %d succeeded, want %d", before, got, want)
+			}
+		})
+	}
+}
+
 // slow returns a handler that takes a minute, and counts the requests whose context ends before.
 func slow(cancelled *atomic.Int32) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {

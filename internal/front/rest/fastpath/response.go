@@ -8,15 +8,17 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // response is an http.ResponseWriter that sends a response with one write. If the handler has set Content-Length, a long body is
 // sent at once instead of being copied: the handler counts its memory only until Write returns.
 type response struct {
-	to     io.Writer
-	failed error // of a write
-	*draft       // nil between requests
+	to      io.Writer
+	failed  error       // of a write
+	expired atomic.Bool // SetWriteDeadline has ended this response
+	*draft              // nil between requests
 
 	date   string
 	second int64 // of date
@@ -43,17 +45,22 @@ var drafts = sync.Pool{New: func() any { return &draft{header: http.Header{}} }}
 // maxCopied is the length of a body up to which a copy is cheaper than another write.
 const maxCopied = 16 << 10
 
-func (w *response) start() { w.draft = drafts.Get().(*draft) }
+func (w *response) start() {
+	w.draft = drafts.Get().(*draft)
+	w.expired.Store(false)
+}
 
 func (w *response) Header() http.Header { return w.header }
 
 // SetReadDeadline is for http.ResponseController. The body has already arrived.
 func (w *response) SetReadDeadline(time.Time) error { return nil }
 
-// SetWriteDeadline is for http.ResponseController too. It takes only a deadline that has passed, with which another goroutine ends a
-// write that waits. No route of the fast path needs more time than the server gives it.
+// SetWriteDeadline is for http.ResponseController too. It takes only a deadline that has passed,
+// with which another goroutine ends the response: from then on, each write that has to wait fails.
+// No route of the fast path needs more time than the server gives it.
 func (w *response) SetWriteDeadline(t time.Time) error {
 	if c, ok := w.to.(net.Conn); ok && t.Before(time.Now()) {
+		w.expired.Store(true)
 		return c.SetWriteDeadline(t)
 	}
 	return nil
