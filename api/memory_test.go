@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/coord-kv/coord/internal/base/memnet"
 	"github.com/coord-kv/coord/internal/front/frontend"
@@ -95,30 +96,39 @@ func TestSlowInitialState(t *testing.T) {
 	testenv.Long(t)
 	dir := "/" + strings.Repeat("d", 5000)
 	for _, tight := range []bool{false, true} {
-		f := newFixture(t)
-		f.s.frontend.OldStates.Limit = 100_000
-		for i := range 8 {
-			f.must("PUT", fmt.Sprintf("/v1/nodes%s/%d?parents", dir, i), strings.Repeat("v", 1_000_000))
-		}
-		conn, err := wsOver(f.dialUnbuffered(), wsJSON)
-		if err != nil {
-			t.Fatal(err)
-		}
-		f.converse(conn, `{"id":1,"op":"hello"}`)
-		f.converse(conn, `{"id":2,"op":"watch","recursive":true,"initial":true,"path":"`+dir+`"}`)
-		if used := f.s.frontend.Memory.Usage().Used; used < 2*int64(len(dir))+frontend.ConnBytes {
-			t.Errorf("a connection and a watch with a path of %d bytes count as %d", len(dir), used)
-		}
-		f.must("PUT", "/v1/nodes"+dir+"/7", "new")
-		if tight {
-			f.s.frontend.SetPressure(budget.Tight)
-		}
-		for page := []byte(nil); err == nil && !bytes.Contains(page, []byte(dir+"/7")); {
-			_, page, err = conn.ReadMessage()
-		}
-		if (err != nil) != tight {
-			t.Errorf("with tight = %t, reading the initial state got %v", tight, err)
-		}
+		synctest.Test(t, func(t *testing.T) {
+			ln := newPipes()
+			f := newFixtureOn(t, ln)
+			f.connect = ln.dial
+			f.s.frontend.OldStates.Limit = 100_000
+			for i := range 8 {
+				f.must("PUT", fmt.Sprintf("/v1/nodes%s/%d?parents", dir, i), strings.Repeat("v", 1_000_000))
+			}
+
+			conn, err := wsOver(f.dialUnbuffered(), wsJSON)
+			if err != nil {
+				t.Fatal(err)
+			}
+			f.converse(conn, `{"id":1,"op":"hello"}`)
+			f.converse(conn, `{"id":2,"op":"watch","recursive":true,"initial":true,"path":"`+dir+`"}`)
+			synctest.Wait() // until the server is stuck in the first page
+			if used := f.s.frontend.Memory.Usage().Used; used < 2*int64(len(dir))+frontend.ConnBytes {
+				t.Errorf("a connection and a watch with a path of %d bytes count as %d", len(dir), used)
+			}
+
+			f.must("PUT", "/v1/nodes"+dir+"/7", "new")
+			if tight {
+				f.s.frontend.SetPressure(budget.Tight)
+			}
+			synctest.Wait() // the server closes the connection in the background
+
+			for page := []byte(nil); err == nil && !bytes.Contains(page, []byte(dir+"/7")); {
+				_, page, err = conn.ReadMessage()
+			}
+			if (err != nil) != tight {
+				t.Errorf("with tight = %t, reading the initial state got %v", tight, err)
+			}
+		})
 	}
 }
 
