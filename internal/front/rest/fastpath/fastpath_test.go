@@ -241,6 +241,21 @@ func TestPassedWriteDeadline(t *testing.T) {
 	}
 }
 
+// TestZeroWriteDeadline: the zero time means no deadline, although it is in the past.
+func TestZeroWriteDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, dial := servePipes(t, func(w http.ResponseWriter, _ *http.Request) {
+			if err := http.NewResponseController(w).SetWriteDeadline(time.Time{}); err != nil {
+				t.Error(err)
+			}
+		})
+
+		if got := answers(dial(get)); len(got) != 1 {
+			t.Errorf("got %q, want one response", got)
+		}
+	})
+}
+
 // slow returns a handler that takes a minute, and counts the requests whose context ends before.
 func slow(cancelled *atomic.Int32) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {

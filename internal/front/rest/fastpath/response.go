@@ -59,7 +59,7 @@ func (w *response) SetReadDeadline(time.Time) error { return nil }
 // with which another goroutine ends the response: from then on, each write that has to wait fails.
 // No route of the fast path needs more time than the server gives it.
 func (w *response) SetWriteDeadline(t time.Time) error {
-	if c, ok := w.to.(net.Conn); ok && t.Before(time.Now()) {
+	if c, ok := w.to.(net.Conn); ok && !t.IsZero() && t.Before(time.Now()) {
 		w.expired.Store(true)
 		return c.SetWriteDeadline(t)
 	}
