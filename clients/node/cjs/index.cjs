@@ -268,6 +268,7 @@ function toBuffer(data) {
   return Buffer.from(new Uint8Array(data.buffer, data.byteOffset, data.byteLength));
 }
 __name(toBuffer, "toBuffer");
+var merged = /* @__PURE__ */ __name((base, more) => Object.assign({}, base, more), "merged");
 var toJson = /* @__PURE__ */ __name((value) => Buffer.from(JSON.stringify(value, (_, v) => typeof v === "bigint" ? String(v) : v)), "toJson");
 function encodeData(operation) {
   const { data, ...fields } = operation;
@@ -714,7 +715,7 @@ var Pool = class {
    * @returns {Promise<Response>}
    */
   #send(scope, { options, body, connect, silence, role }, endTurn) {
-    const request = this.protocol.request({ ...options, agent: this.agent });
+    const request = this.protocol.request(merged(options, { agent: this.agent }));
     return new Promise((resolve2, reject) => {
       let sent = false;
       const abort = /* @__PURE__ */ __name(() => fail(new Error(`no ${sent ? "response" : "connection"} in time`)), "abort");
@@ -916,7 +917,7 @@ var Transport = class {
   #exchange(scope, { method, target, body, wait = 0, ...request }, patience, member) {
     const { host, port, prefix } = this.settings.endpoints[member];
     const [path] = target.split("?");
-    const headers = { ...request.headers };
+    const headers = merged(request.headers);
     if (this.settings.authorization) headers.authorization ??= this.settings.authorization;
     if (body) headers["content-length"] = String(body.length);
     if (wait) headers.prefer ??= `wait=${Math.ceil(wait / 1e3)}`;
@@ -1008,7 +1009,7 @@ var GrantLease = class extends Lease {
       member: transport.member,
       checked: sent,
       forItem: request.forItem,
-      response: transport.send(this, { ...request, headers }, patience)
+      response: transport.send(this, merged(request, { headers }), patience)
     };
     const response = await this.#waiting.response;
     this.#waiting = null;
@@ -1331,7 +1332,7 @@ async function hold(holder, check, use, wait = Infinity) {
   try {
     const outcome = await holder.run(held, () => use(grant));
     if ("error" in outcome) throw outcome.error;
-    const body = toJson({ checks: [{ ...check, token: grant.token }] });
+    const body = toJson({ checks: [merged(check, { token: grant.token })] });
     const request = { method: "POST", target: "/v1/txn", body };
     end = now() + timeout;
     await holder.transport.call(new Scope(), request, end).catch((error) => {
@@ -1677,8 +1678,9 @@ var Writer = class {
     this.transport.root.check();
     const lease = needsOwnSession(request) ? void 0 : await this.#enter(end);
     try {
-      const headers = { ...request.headers, ...lease?.headers, "idempotency-key": (0, import_node_crypto.randomUUID)() };
-      return await this.transport.call(this.#scope, { ...request, headers }, end);
+      const keyed = merged(lease?.headers, { "idempotency-key": (0, import_node_crypto.randomUUID)() });
+      const headers = merged(request.headers, keyed);
+      return await this.transport.call(this.#scope, merged(request, { headers }), end);
     } catch (error) {
       const ended = ["session_expired", "no_session", "unauthenticated"].includes(ours(error).code);
       if (!(lease && ended && again)) throw error;

@@ -7,6 +7,7 @@ import { Alarm, now, within } from "./clock.js";
 import { ours, problems, unreachable } from "./errors.js";
 import { Scope } from "./scope.js";
 import { Semaphore } from "./turns.js";
+import { merged } from "./values.js";
 
 /** @import { Socket } from "node:net" */
 /** @typedef {[http.IncomingMessage, Buffer, Socket | null]} Response */
@@ -136,7 +137,7 @@ export class Pool {
    * @returns {Promise<Response>}
    */
   #send(scope, { options, body, connect, silence, role }, endTurn) {
-    const request = this.protocol.request({ ...options, agent: this.agent });
+    const request = this.protocol.request(merged(options, { agent: this.agent }));
     return new Promise((resolve, reject) => {
       let sent = false;
       const abort = () => fail(new Error(`no ${sent ? "response" : "connection"} in time`));

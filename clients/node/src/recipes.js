@@ -5,7 +5,7 @@ import { CoordError, GrantLostError, hasOwnCause, ours, temporary } from "./erro
 import { fences } from "./grant.js";
 import { ENDED } from "./lease.js";
 import { Scope } from "./scope.js";
-import { decodeData, escapeName, toJson, url } from "./values.js";
+import { decodeData, escapeName, merged, toJson, url } from "./values.js";
 
 /** @import { Held } from "./grant.js" */
 /** @import { Holder } from "./holder.js" */
@@ -35,7 +35,7 @@ export async function hold(holder, check, use, wait = Infinity) {
 
     // An operator may have broken the lock since the last renewal. A release would tell as well,
     // but its retry can't tell that from its own first attempt.
-    const body = toJson({ checks: [{ ...check, token: grant.token }] });
+    const body = toJson({ checks: [merged(check, { token: grant.token })] });
     const request = { method: "POST", target: "/v1/txn", body };
     end = now() + timeout;
     await holder.transport.call(new Scope(), request, end).catch((error) => {

@@ -4,6 +4,7 @@ import { CoordError, OutcomeUnknownError, ours } from "./errors.js";
 import { problems, temporary, unreachable } from "./errors.js";
 import { Pool } from "./pool.js";
 import { Scope } from "./scope.js";
+import { merged } from "./values.js";
 
 /** @import * as http from "node:http" */
 
@@ -134,7 +135,7 @@ export class Transport {
   #exchange(scope, { method, target, body, wait = 0, ...request }, patience, member) {
     const { host, port, prefix } = this.settings.endpoints[member];
     const [path] = target.split("?");
-    const headers = { ...request.headers };
+    const headers = merged(request.headers);
     if (this.settings.authorization) headers.authorization ??= this.settings.authorization;
     if (body) headers["content-length"] = String(body.length);
     // Unlike ?wait, a preference isn't refused above the member's max-poll.

@@ -55,6 +55,13 @@ export function toBuffer(data) {
   return Buffer.from(new Uint8Array(data.buffer, data.byteOffset, data.byteLength));
 }
 
+/**
+ * Does what `{ ...base, ...more }` does, for the path of each request. In Node 20, a spread copy
+ * that gains a property gets a hidden class of its own, which slows all code that reads it.
+ * @template A, B @param {A | undefined} base @param {B} [more] @returns {A & B}
+ */
+export const merged = (base, more) => Object.assign({}, base, more);
+
 /** @param {Json} value */
 export const toJson = (value) =>
   Buffer.from(JSON.stringify(value, (_, v) => (typeof v === "bigint" ? String(v) : v)));

@@ -7,6 +7,7 @@ import { clearTimeout, now, setTimeout } from "./clock.js";
 import { ours } from "./errors.js";
 import { Lease } from "./lease.js";
 import { Scope } from "./scope.js";
+import { merged } from "./values.js";
 
 /** @import { Request, Transport } from "./transport.js" */
 
@@ -36,8 +37,9 @@ export class Writer {
     this.transport.root.check();
     const lease = needsOwnSession(request) ? undefined : await this.#enter(end);
     try {
-      const headers = { ...request.headers, ...lease?.headers, "idempotency-key": randomUUID() };
-      return await this.transport.call(this.#scope, { ...request, headers }, end);
+      const keyed = merged(lease?.headers, { "idempotency-key": randomUUID() });
+      const headers = merged(request.headers, keyed);
+      return await this.transport.call(this.#scope, merged(request, { headers }), end);
     } catch (error) {
       // No attempt is in doubt here. In a replaced cluster, the lease's secret is wrong.
       const ended = ["session_expired", "no_session", "unauthenticated"].includes(ours(error).code);
