@@ -21,18 +21,16 @@ const (
 // caller must not change the data in the result.
 //
 // Paths aren't validated, except by Check and Rank. An empty path is the root, as in ZooKeeper.
-func (s *state) Read(o op.Op, auth []op.Identity) op.Result {
-	res := s.readOutsideLog(o, auth)
+func (s *state) Read(o op.Op, auth []op.Identity) (res op.Result) {
+	// A peek works only outside the log, where members of other releases needn't agree on it.
+	if queue, ok := borrowed.PeeksAt(o); ok {
+		res = s.rankItems(queue, auth)
+	} else {
+		res = s.read(o, auth)
+	}
+
 	s.stamp(&res)
 	return res
-}
-
-// readOutsideLog is read, with the responses that members of other releases needn't agree on.
-func (s *state) readOutsideLog(o op.Op, auth []op.Identity) op.Result {
-	if queue, ok := borrowed.PeeksAt(o); ok {
-		return s.rankItems(queue, auth)
-	}
-	return s.read(o, auth)
 }
 
 // read executes a read, also inside a transaction.
