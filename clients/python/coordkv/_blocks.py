@@ -59,12 +59,17 @@ class Blocks(Generic[T]):
         self._places[block] = _Place()
 
     def pop(self) -> T:
-        here = _Place()
-        likeness = {block: here.likeness(place) for block, place in self._places.copy().items()}
-        if not likeness:
+        places = self._places.copy()
+        if not places:
             raise RuntimeError("the lock isn't held")
 
-        block = max(reversed(likeness), key=likeness.__getitem__)
-        if not any(likeness[block]):  # it was moved by hand; of a mutex, only the newest is held
-            block = next(iter(likeness))
+        # If no place fits, a block was moved by hand. The oldest ends then, because only the
+        # newest block of a mutex is held.
+        block = next(iter(places))
+        if len(places) > 1:  # a place costs a walk through the caller's stack
+            here = _Place()
+            best = max(reversed(places), key=lambda each: here.likeness(places[each]))
+            if any(here.likeness(places[best])):
+                block = best
+
         return block if self._places.pop(block, None) else self.pop()

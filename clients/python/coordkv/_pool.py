@@ -38,6 +38,7 @@ class Connection(NamedTuple):
 
 class Pool:
     def __init__(self, settings: Settings, endpoint: SplitResult) -> None:
+        self.url = endpoint.geturl()
         self.addresses = Addresses(endpoint.hostname or "", endpoint.port or 0)
         self.lag = 0.0  # the shortest round trip since the last search, which may find a slow link
         self._settings, self._endpoint = settings, endpoint
@@ -70,7 +71,9 @@ class Pool:
                 raise
 
     def put(self, connection: Connection) -> None:
-        self._idle.append((Connection(connection.http, connection.address), time.monotonic()))
+        if connection.probed:
+            connection = connection._replace(probed=False)
+        self._idle.append((connection, time.monotonic()))
 
     def served(self, round_trip: float) -> None:
         self._refusals = 0

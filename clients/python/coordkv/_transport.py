@@ -25,6 +25,8 @@ FINAL_PAGES = (400, 401, 403, 413, 414, 431)  # a proxy's others may mean it has
 CUT_OFF = ("no_leader", "no_quorum", "starting", "draining")  # another member may serve
 REFRESH_EVERY = 60  # seconds between lookups of all names
 FIRST_REFRESH = 0.5  # seconds; a short script needs no other member's address
+FRAGILE_PATH = re.compile(r"%|//|/\.")
+JSON_TYPE = re.compile("[/+]json")
 
 
 @dataclass
@@ -115,7 +117,7 @@ class Transport:
             headers.setdefault("authorization", self._settings.authorization)
         if request.wait:  # unlike ?wait, a preference isn't refused above the member's max-poll
             headers.setdefault("prefer", f"wait={math.ceil(request.wait)}")
-        if re.search(r"%|//|/\.", path := request.target.partition("?")[0]):
+        if FRAGILE_PATH.search(path := request.target.partition("?")[0]):
             headers["x-coord-path"] = path  # or a proxy that decodes URLs could change a name
 
         self.close_idle()
@@ -128,7 +130,7 @@ class Transport:
         except OSError as error:
             if from_signal_handler(error):
                 raise
-            raise unreachable(f"{endpoint.geturl()}: {error}") from None
+            raise unreachable(f"{pool.url}: {error}") from None
 
         sock, reusable = connection.http.sock, False
         try:
@@ -145,7 +147,7 @@ class Transport:
             body = response.read()
             reusable = not response.will_close
 
-            result = self._parse(endpoint.geturl(), response, body)
+            result = self._parse(pool.url, response, body)
             pool.served(time.monotonic() - sent)
             return result
         except CoordError as error:
@@ -158,7 +160,7 @@ class Transport:
                 raise
             if not scope.cancelled.is_set():
                 pool.unanswered(connection, error)
-            raise unreachable(f"{endpoint.geturl()}: {error}", sent=True) from None
+            raise unreachable(f"{pool.url}: {error}", sent=True) from None
         finally:
             scope.sockets.discard(sock)
             if reusable and not scope.cancelled.is_set() and not self.root.cancelled.is_set():
@@ -179,18 +181,18 @@ class Transport:
     def _parse(self, endpoint: str, response: HTTPResponse, body: bytes) -> Any:
         status, kind = response.status, response.headers.get_content_type()
         try:
-            result = json.loads(body) if body and re.search("[/+]json", kind) else body or None
+            result = json.loads(body) if body and JSON_TYPE.search(kind) else body or None
         except ValueError:
             raise unreachable(f"{endpoint} responded with broken JSON", sent=True) from None
 
         fields = result if isinstance(result, dict) else {}
-        is_problem = "code" in fields and "outcome" in fields
-        from_member = is_problem or MEMBER_HEADER in response.headers
-        if status < 400 and (fields or status == 204 or from_member):
+        if status < 400 and (fields or status == 204 or MEMBER_HEADER in response.headers):
             self.reached, self.served_at = True, time.monotonic()
             self._settings.token_accepted()
             return result
 
+        is_problem = "code" in fields and "outcome" in fields
+        from_member = is_problem or MEMBER_HEADER in response.headers
         busy = status in (408, 429) or (status >= 500 and status not in (501, 507))
         no_route = self.reached and not (busy or from_member or status in FINAL_PAGES)
         if is_problem:
