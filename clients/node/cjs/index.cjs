@@ -268,7 +268,10 @@ function toBuffer(data) {
   return Buffer.from(new Uint8Array(data.buffer, data.byteOffset, data.byteLength));
 }
 __name(toBuffer, "toBuffer");
-var merged = /* @__PURE__ */ __name((base, more) => Object.assign({}, base, more), "merged");
+var merged = /* @__PURE__ */ __name((base, more) => (
+  /** @type {A & B} */
+  { __proto__: Object.prototype, ...base, ...more }
+), "merged");
 var toJson = /* @__PURE__ */ __name((value) => Buffer.from(JSON.stringify(value, (_, v) => typeof v === "bigint" ? String(v) : v)), "toJson");
 function encodeData(operation) {
   const { data, ...fields } = operation;

@@ -56,11 +56,13 @@ export function toBuffer(data) {
 }
 
 /**
- * Does what `{ ...base, ...more }` does, for the path of each request. In Node 20, a spread copy
- * that gains a property gets a hidden class of its own, which slows all code that reads it.
+ * Merges into a new object, for code that runs on each request. In Node 20, a literal that begins
+ * with a spread and gains a property gets a new hidden class each time, which slows its readers.
+ * Object.assign would drop a header named __proto__.
  * @template A, B @param {A | undefined} base @param {B} [more] @returns {A & B}
  */
-export const merged = (base, more) => Object.assign({}, base, more);
+export const merged = (base, more) =>
+  /** @type {A & B} */ ({ __proto__: Object.prototype, ...base, ...more });
 
 /** @param {Json} value */
 export const toJson = (value) =>

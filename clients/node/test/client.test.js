@@ -13,6 +13,12 @@ test("endpoints get a default port, and names are escaped", async () => {
   deepEqual([host, port, path], ["::1", "7070", "/coord/v1/nodes/a%20b/%3F%C3%A4"]);
 });
 
+test("a header may be named __proto__", async () => {
+  const { client, sent } = fake();
+  await client.request("GET", "/a", { headers: { ["__proto__"]: "x" } });
+  deepEqual(Object.entries(sent[0].headers), [["__proto__", "x"]]);
+});
+
 test("wrong settings and arguments are refused before any request", async () => {
   for (const options of [{ endpoints: "a/v1" }, { token: "x" }, { graceMs: -1 }, { grace: 1 }]) {
     throws(() => fake(nothing, options), TypeError);
