@@ -63,8 +63,8 @@ class Blocks(Generic[T]):
         if not places:
             raise RuntimeError("the lock isn't held")
 
-        # If no place fits, a block was moved by hand. The oldest ends then, because only the
-        # newest block of a mutex is held.
+        # The oldest block ends, unless another's place fits. None fits if a block was moved by
+        # hand; of a mutex, only the newest is then still held.
         block = next(iter(places))
         if len(places) > 1:  # a place costs a walk through the caller's stack
             here = _Place()
