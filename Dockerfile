@@ -10,9 +10,9 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-ENV CGO_ENABLED=0
-RUN go build -trimpath -ldflags "-s -w -X main.version=${VERSION} -X main.revision=${REVISION}" -o /out/coord ./cmd/coord \
- && go run -C tools/release -trimpath ./cmd/licenses /src /out/usr \
+ENV CGO_ENABLED=0 GOFLAGS="-trimpath -gcflags=all=-dwarf=false"
+RUN go build -ldflags "-s -w -X main.version=${VERSION} -X main.revision=${REVISION}" -o /out/coord ./cmd/coord \
+ && go run -C tools/release ./cmd/licenses /src /out/usr \
  && mkdir -m 1777 /out/data
 
 # tools/release reads the settings of its image from this stage.

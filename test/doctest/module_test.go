@@ -24,14 +24,14 @@ func (p *page) provideClone() {
 		p.t.Fatal(err)
 	}
 
-	out, err := exec.Command("go", "env", "GOMODCACHE", "GOPROXY", "GOCACHE").Output()
+	out, err := exec.Command("go", "env", "GOMODCACHE", "GOPROXY", "GOCACHE", "GOFLAGS").Output()
 	if err != nil {
 		p.t.Fatal(err)
 	}
 	is := strings.Split(string(out), "\n")
 	p.env = []string{
 		"GOMODCACHE=" + is[0], "GOPROXY=" + is[1], "GOCACHE=" + is[2], "GOSUMDB=off",
-		"GOFLAGS=-trimpath", // so that the path of the link doesn't force a new build
+		"GOFLAGS=" + is[3] + " -trimpath", // so that the path of the link doesn't force a new build
 	}
 }
 

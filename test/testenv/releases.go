@@ -80,8 +80,9 @@ func buildCommit(ctx context.Context, root, commit, program string) error {
 	if err := Unpack(bytes.NewReader(archive), dir); err != nil {
 		return err
 	}
-	// Optimization would take most of a test's time.
-	build := exec.CommandContext(ctx, "go", "build", "-C", dir, "-gcflags=./...=-N -l", "-buildvcs=false", "-o", program, "./cmd/coord")
+	// Optimization and debug information would take most of a test's time.
+	build := exec.CommandContext(ctx, "go", "build", "-C", dir, "-buildvcs=false",
+		"-gcflags=./...=-N -l -dwarf=false", "-ldflags=-s", "-o", program, "./cmd/coord")
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("couldn't build commit %s: %w\n%s", commit, err, out)
 	}

@@ -78,7 +78,9 @@ func buildEnv(platform string) []string {
 	system, arch, _ := strings.Cut(platform, "/")
 	return []string{
 		"GOOS=" + system, "GOARCH=" + arch, "CGO_ENABLED=0", "GOAMD64=v1", "GOARM64=v8.0", "GOEXPERIMENT=", "GOFIPS140=off",
-		"GOWORK=off", "GOFLAGS=-trimpath -buildvcs=false",
+		"GOWORK=off",
+		// The linker drops the debug information, so the compiler needn't spend time on it.
+		"GOFLAGS=-trimpath -buildvcs=false -gcflags=all=-dwarf=false",
 	}
 }
 
