@@ -37,7 +37,9 @@ func (b *bench) install() error {
 			b.noteVersion("Java", "java", "--version")
 		case "etcd": // "go install" refuses the module because of its replace directives
 			err = b.provide(name, filepath.Join(cache, "etcd-"+etcdVersion), b.dir,
-				"go mod init build", "go get "+etcdServer+"@"+etcdVersion, "go build -o FILE "+etcdServer)
+				"go mod init build",
+				"env GOWORK=off go get "+etcdServer+"@"+etcdVersion, // b.dir may be below bench/go.work
+				"env GOWORK=off go build -o FILE "+etcdServer)
 			b.noteVersion("etcd", b.binaries[name], "--version")
 		}
 		if err != nil {

@@ -14,6 +14,7 @@ const (
 	stateFile     = "internal/protocol/stateversion/stateversion.go"
 	supportFile   = "internal/protocol/support/support.go"
 	resolverFile  = "coord/discovery/grpcresolver/go.mod"
+	workspaceFile = "coord/discovery/grpcresolver/go.work"
 )
 
 // files maps the names of these files to their text.
@@ -176,5 +177,10 @@ func (c *check) resolver(tag string, commit func(string) string) {
 	}
 	if all(c.files[resolverFile], `^replace\b`) != nil {
 		c.report(resolverFile, "remove the replace directive, which Go ignores in the programs of users; go.work has one")
+	}
+
+	replaced := first(c.files[workspaceFile], `^replace github\.com/coord-kv/coord (v\S+)`)
+	if replaced != got {
+		c.report(workspaceFile, "it replaces coord %s, want %s as in go.mod", replaced, got)
 	}
 }

@@ -15,7 +15,7 @@ var release = flag.String("release", "", "`tag` for which this commit must be re
 
 func TestFilesAgree(t *testing.T) {
 	f := files{}
-	for _, name := range []string{changelogFile, chartFile, stateFile, supportFile, resolverFile} {
+	for _, name := range []string{changelogFile, chartFile, stateFile, supportFile, resolverFile, workspaceFile} {
 		text, err := os.ReadFile(filepath.Join("..", "..", name))
 		if err != nil {
 			t.Fatal(err)
@@ -29,6 +29,12 @@ func TestFilesAgree(t *testing.T) {
 
 func requiring(version string) string {
 	return "require (\n\tgithub.com/coord-kv/coord " + version + "\n)\n"
+}
+
+// withClient returns a copy in which the resolver requires another version of coord.
+func (f files) withClient(t *testing.T, old, new string) files {
+	t.Helper()
+	return f.with(t, resolverFile, old, new).with(t, workspaceFile, old, new)
 }
 
 // with returns a copy in which the first occurrence of a text is replaced.
@@ -50,16 +56,17 @@ func TestProblems(t *testing.T) {
 		chartFile:     "apiVersion: v2\nversion: 1.2.0\n",
 		stateFile: "const Newest = 3\n\n// Version 2 came with release 1.1.\nconst (\n\tOld = 2\n)\n\n" +
 			"// Version 3 isn't released yet.\nconst (\n\t// New adds something.\n\tNew = 3\n)\n",
-		supportFile:  "const (\n\tOldestRelease = \"1.1\"\n\tOldestVersion = 2\n)\n",
-		resolverFile: requiring(byCommit),
+		supportFile:   "const (\n\tOldestRelease = \"1.1\"\n\tOldestVersion = 2\n)\n",
+		resolverFile:  requiring(byCommit),
+		workspaceFile: "replace github.com/coord-kv/coord " + byCommit + " => ../../..\n",
 	}
 	ready := working.with(t, changelogFile, "unreleased", "2030-06-30").
 		with(t, stateFile, "isn't released yet", "came with release 1.2").
-		with(t, resolverFile, byCommit, "v1.2.0")
-	candidate := ready.with(t, resolverFile, "v1.2.0", "v1.2.0-rc.1")
+		withClient(t, byCommit, "v1.2.0")
+	candidate := ready.withClient(t, "v1.2.0", "v1.2.0-rc.1")
 	patch := ready.with(t, changelogFile, "## 1.2", "## 1.2.1 (2030-07-01)\n\n## 1.2").
 		with(t, chartFile, "1.2.0", "1.2.1").
-		with(t, resolverFile, "v1.2.0", "v1.2.1")
+		withClient(t, "v1.2.0", "v1.2.1")
 	next := ready.with(t, changelogFile, "## 1.2", "## 1.3 (unreleased)\n\n## 1.2").
 		with(t, chartFile, "1.2.0", "1.3.0").
 		with(t, supportFile, `"1.1"`, `"1.2"`).
@@ -93,10 +100,11 @@ func TestProblems(t *testing.T) {
 		"an old window":            {next.with(t, supportFile, `"1.2"`, `"1.1"`), "", supportFile + ": OldestRelease"},
 		"a window moved too early": {ready.with(t, supportFile, `"1.1"`, `"1.2"`), "", supportFile + ": OldestRelease"},
 		"a window's old state":     {next.with(t, supportFile, "= 3", "= 2"), "", supportFile + ": OldestVersion"},
-		"an old client":            {working.with(t, resolverFile, "aaaaaaaaaaaa", "bbbbbbbbbbbb"), "", resolverFile},
-		"an unreleased client":     {working.with(t, resolverFile, byCommit, "v1.2.0"), "", resolverFile},
-		"the last client":          {ready.with(t, resolverFile, "v1.2.0", byCommit), "", resolverFile},
+		"an old client":            {working.withClient(t, "aaaaaaaaaaaa", "bbbbbbbbbbbb"), "", resolverFile},
+		"an unreleased client":     {working.withClient(t, byCommit, "v1.2.0"), "", resolverFile},
+		"the last client":          {ready.withClient(t, "v1.2.0", byCommit), "", resolverFile},
 		"a candidate's client":     {candidate, "v1.2.0", resolverFile},
+		"an old workspace":         {ready.with(t, workspaceFile, "v1.2.0", byCommit), "", workspaceFile},
 		"a replace":                {ready.with(t, resolverFile, ")\n", ")\nreplace a => ../..\n"), "", resolverFile + ": remove"},
 	} {
 		got := c.files.problems(c.tag, commit)
