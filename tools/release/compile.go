@@ -93,8 +93,9 @@ func (r *release) compile(platform string) (string, error) {
 	return path, err
 }
 
-// documentation returns manual pages, completions and the license, with their names below a prefix such as /usr.
-func (r *release) documentation(binary string) (contents, error) {
+// documentation returns manual pages, the site, completions and the license, with their names below
+// a prefix such as /usr.
+func (r *release) documentation(binary string, site contents) (contents, error) {
 	man := filepath.Join(r.temp, "man")
 	if _, err := output([]string{fmt.Sprint("SOURCE_DATE_EPOCH=", r.time.Unix()), "TZ=UTC"}, binary, "docs", "man", man); err != nil {
 		return nil, err
@@ -103,7 +104,7 @@ func (r *release) documentation(binary string) (contents, error) {
 	if err != nil {
 		return nil, err
 	}
-	files := contents{}
+	files := site.below(manualDir)
 	for name, page := range pages {
 		files["share/man/man1/"+name+".gz"] = compress(page, gzip.BestCompression)
 	}

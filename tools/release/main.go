@@ -32,6 +32,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -71,7 +72,7 @@ func main() {
 	flag.StringVar(&o.out, "out", "dist", "output directory, relative to the repository; an earlier release in it is replaced")
 	flag.StringVar(&o.image, "image", "", "repository that will have the image, such as registry.example.com/coord (default: the chart's users name one)")
 	flag.StringVar(&o.key, "sign", "", "sign "+checksums+" with this cosign `key`: a file, relative to the repository, or a URI; \""+keyless+"\" uses Sigstore's public services")
-	flag.StringVar(&o.binary, "binary", "", "absolute path of a binary for this machine, to package without compiling; for tests")
+	flag.StringVar(&o.binary, "binary", "", "absolute path of a binary for this machine, of which to build only the deb; for tests")
 	flag.BoolVar(&o.onlyLibraries, "libraries", false, "build only the wheel and the npm archive, which needs no mdBook and accepts any Go")
 	platforms := flag.String("platforms", strings.Join(allPlatforms, ","), "platforms, separated by commas")
 	flag.Parse()
@@ -126,26 +127,27 @@ func run(o options) error {
 
 // build returns the files of the release.
 func (r *release) build(o options) (contents, error) {
+	if o.binary != "" {
+		return r.onlyDeb(o.binary)
+	}
+
 	files, err := r.libraries()
 	if err != nil || o.onlyLibraries {
 		return files, err
 	}
 
-	site, err := r.site(o.binary != "")
+	site, err := r.site(false)
 	if err != nil {
 		return nil, err
 	}
-	native := o.binary
-	if native != "" {
-		o.platforms = []string{host}
-	} else if native, err = r.compile(host); err != nil {
-		return nil, err
-	}
-	shared, err := r.documentation(native)
+	native, err := r.compile(host)
 	if err != nil {
 		return nil, err
 	}
-	maps.Copy(shared, site.below(manualDir))
+	shared, err := r.documentation(native, site)
+	if err != nil {
+		return nil, err
+	}
 
 	roots := map[string]contents{}
 	for _, platform := range o.platforms {
@@ -168,15 +170,43 @@ func (r *release) build(o options) (contents, error) {
 			return nil, err
 		}
 	}
-	if site != nil {
-		name := "coord_" + r.version + "_manual"
-		site["LICENSE"] = shared[licenseFile]
-		if files[name+".tar.gz"], err = r.tarGz(site.below(name + "/")); err != nil {
-			return nil, err
-		}
+	manual := "coord_" + r.version + "_manual"
+	site["LICENSE"] = shared[licenseFile]
+	if files[manual+".tar.gz"], err = r.tarGz(site.below(manual + "/")); err != nil {
+		return nil, err
 	}
 	files["coord-"+r.version+".tgz"], err = r.chart(o.image) // Helm's form of a name
 	return files, err
+}
+
+// onlyDeb packages a binary for this machine. The other files of a release would take several times
+// as long.
+func (r *release) onlyDeb(path string) (contents, error) {
+	site, err := r.site(true)
+	if err != nil {
+		return nil, err
+	}
+	tree, err := r.documentation(path, site)
+	if err != nil {
+		return nil, err
+	}
+
+	components, err := licenses.Components(".", buildEnv(host))
+	if err != nil {
+		return nil, err
+	}
+	tree[licenses.File] = licenses.Text(components)
+	if tree["bin/coord"], err = os.ReadFile(path); err != nil {
+		return nil, err
+	}
+
+	deb, err := r.linuxPackage("deb", runtime.GOARCH, tree)
+	return contents{r.fileName(host) + ".deb": deb}, err
+}
+
+// fileName returns the name of a platform's files, without an extension.
+func (r *release) fileName(platform string) string {
+	return "coord_" + r.version + "_" + strings.ReplaceAll(platform, "/", "_")
 }
 
 // addPlatform adds the binary at path and its licenses to tree, and the platform's SBOM, archive and packages to files.
@@ -191,7 +221,7 @@ func (r *release) addPlatform(files, tree contents, platform, path string) error
 	}
 	tree[licenses.File] = licenses.Text(components)
 	system, arch, _ := strings.Cut(platform, "/")
-	name := fmt.Sprintf("coord_%s_%s_%s", r.version, system, arch)
+	name := r.fileName(platform)
 	if files[name+".spdx.json"], err = r.sbom(name, binary, components); err != nil {
 		return err
 	}

@@ -22,6 +22,7 @@ const configFile, licenseFile = "/etc/coord.yaml", "share/doc/coord/copyright"
 // linuxPackage returns a deb or an rpm, with tree below /usr and the service of deploy/linux.
 func (r *release) linuxPackage(format, arch string, tree contents) ([]byte, error) {
 	const from = "deploy/linux/"
+	const compression = "gzip:6" // the default, 9, is several times slower
 	info := &nfpm.Info{
 		Name: "coord", Version: r.version, Arch: arch, Platform: "linux", MTime: r.time, Section: "database", Priority: "optional",
 		Description: summary + "\n" + details, Homepage: homepage, License: license, Maintainer: "The coord maintainers <" + homepage + ">",
@@ -32,10 +33,11 @@ func (r *release) linuxPackage(format, arch string, tree contents) ([]byte, erro
 	var packager nfpm.Packager = deb.Default
 	places := strings.NewReplacer("/usr/lib/", "/lib/", "zsh/site-functions", "zsh/vendor-completions")
 	info.Deb.Predepends = []string{"passwd"}
+	info.Deb.Compression = compression
 	if format == "rpm" {
 		packager, places = rpm.DefaultRPM, strings.NewReplacer()
 		info.Depends, info.RPM.BuildHost = []string{"/usr/sbin/useradd"}, "localhost"
-		info.RPM.Compression = "gzip:6" // the default, 9, is several times slower
+		info.RPM.Compression = compression
 	}
 	add := func(kind, source, name, owner, group string, mode int64) {
 		info.Contents = append(info.Contents, &files.Content{
