@@ -127,7 +127,7 @@ func run(o options) error {
 
 // build returns the files of the release.
 func (r *release) build(o options) (contents, error) {
-	if o.binary != "" {
+	if o.binary != "" && !o.onlyLibraries {
 		return r.onlyDeb(o.binary)
 	}
 
