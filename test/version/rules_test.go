@@ -181,6 +181,6 @@ func (c *check) resolver(tag string, commit func(string) string) {
 
 	replaced := first(c.files[workspaceFile], `^replace github\.com/coord-kv/coord (v\S+)`)
 	if replaced != got {
-		c.report(workspaceFile, "it replaces coord %s, want %s as in go.mod", replaced, got)
+		c.report(workspaceFile, "it replaces coord %s, but go.mod requires %s; name one version in both", replaced, got)
 	}
 }
