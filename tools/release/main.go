@@ -179,8 +179,7 @@ func (r *release) build(o options) (contents, error) {
 	return files, err
 }
 
-// onlyDeb packages a binary for this machine. The other files of a release would take several times
-// as long.
+// onlyDeb packages a binary for this machine. Tests of the package need no other file.
 func (r *release) onlyDeb(path string) (contents, error) {
 	site, err := r.site(true)
 	if err != nil {
