@@ -18,7 +18,7 @@ import (
 )
 
 // LastRelease is the version of the newest release.
-const LastRelease = "0.8"
+const LastRelease = "0.9"
 
 var commits = map[string]string{
 	"0.1": "220fabb77605012db006b3c324d0bd2a70e0004d",
@@ -29,6 +29,7 @@ var commits = map[string]string{
 	"0.6": "2cabe2e94c8eb992d6d285d8129e8133b3deaa86",
 	"0.7": "9756a48d93a1c001a7a1824e19bd50b376a58e72",
 	"0.8": "428131c6701bf7cdf1c067e98a422122e3728138",
+	"0.9": "9ef1ccb27e1f5e1b99ce9683d969ff3eb3fdfdef",
 }
 
 // ReleaseCommit returns the hash of an earlier release, or "" if there is no such release.
