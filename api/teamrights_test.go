@@ -40,8 +40,8 @@ func TestWhereTeamDiffers(t *testing.T) {
 	}
 }
 
-// TestRefusalOutlastsUpgrade: a refusal is stored as members of release 0.8 expect it while they may
-// run, and its retry doesn't act on a later state at any version.
+// TestRefusalOutlastsUpgrade: at state version 8, a refusal is stored in the form that every member
+// of that version expects, and its retry doesn't act on a later state at any version.
 func TestRefusalOutlastsUpgrade(t *testing.T) {
 	f := newClosed(t)
 	f.administer(&op.SetLevel{Level: stateversion.RefusalsNeedNoRight - 1}, &op.SetRule{Path: "/counters/n", ACL: teamRights})

@@ -189,10 +189,8 @@ groups:
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordrequestsslow
       # Leases don't count here, because many programs let them expire on purpose. The next three alerts cover them.
       - alert: CoordSessionExpiryBurst
-        expr: >- # the second counter includes leases, and is only for members of release 0.8, which lack the first
-          sum without (instance, kind, reason) (
-          increase(coord_sessions_expired_total{kind="session"}[5m])
-          or ignoring (kind, reason) increase(coord_sessions_closed_total{reason="expired"}[5m]))
+        expr: >-
+          sum without (instance, kind) (increase(coord_sessions_expired_total{kind="session"}[5m]))
           > 0.2 * max without (instance, kind) (max_over_time(coord_sessions{kind="session"}[5m]))
           and max without (instance, kind) (max_over_time(coord_sessions{kind="session"}[5m])) > 10
         labels: {severity: critical}

@@ -73,8 +73,8 @@ tests:
     input_series:
       - {series: 'coord_sessions{job="coord", instance="n1", kind="session"}', values: "100x10 50x10"}
       - {series: 'coord_sessions{job="coord", instance="n2", kind="session"}', values: "100x10 50x10"}
-      - {series: 'coord_sessions_closed_total{job="coord", instance="n1", reason="expired"}', values: "0x10 50x10"}
-      - {series: 'coord_sessions_closed_total{job="coord", instance="n2", reason="expired"}', values: "0x10 50x10"}
+      - {series: 'coord_sessions_expired_total{job="coord", instance="n1", kind="session"}', values: "0x10 50x10"}
+      - {series: 'coord_sessions_expired_total{job="coord", instance="n2", kind="session"}', values: "0x10 50x10"}
     alert_rule_test:
       - {eval_time: 9m, alertname: CoordSessionExpiryBurst, exp_alerts: []}
       - eval_time: 13m
@@ -117,8 +117,8 @@ tests:
     interval: 1m
     input_series:
       - {series: 'coord_sessions{job="coord", instance="n1", kind="session"}', values: "100x10 0x10"}
-      - {series: 'coord_sessions_closed_total{job="coord", instance="n1", reason="expired"}', values: "0x10 100x10"}
-      - {series: 'coord_sessions_closed_total{job="coord", instance="n2", reason="expired"}', values: "0x20"}
+      - {series: 'coord_sessions_expired_total{job="coord", instance="n1", kind="session"}', values: "0x10 100x10"}
+      - {series: 'coord_sessions_expired_total{job="coord", instance="n2", kind="session"}', values: "0x20"}
     alert_rule_test:
       - {eval_time: 9m, alertname: CoordSessionExpiryBurst, exp_alerts: []}
       - eval_time: 13m
@@ -203,7 +203,6 @@ tests:
       - {series: 'coord_sessions{job="coord", instance="n1", kind="lease"}', values: "160x130"}
       - {series: 'coord_sessions_expired_total{job="coord", instance="n1", kind="session"}', values: "0x130"}
       - {series: 'coord_sessions_expired_total{job="coord", instance="n1", kind="lease"}', values: "0+60x130"}
-      - {series: 'coord_sessions_closed_total{job="coord", instance="n1", reason="expired"}', values: "0+60x130"}
       - {series: 'coord_service_instances{job="coord", instance="n1", state="passing"}', values: "40x130"}
       - {series: 'coord_session_expired_instances_total{job="coord", instance="n1"}', values: "0x130"}
       - {series: 'coord_session_expired_services_total{job="coord", instance="n1"}', values: "0x130"}
@@ -218,7 +217,6 @@ tests:
       - {series: 'coord_sessions{job="coord", instance="n1", kind="lease"}', values: "40x10 240 40x58 240 40x58"}
       - {series: 'coord_sessions_expired_total{job="coord", instance="n1", kind="session"}', values: "0x130"}
       - {series: 'coord_sessions_expired_total{job="coord", instance="n1", kind="lease"}', values: "0x11 200x59 400x58"}
-      - {series: 'coord_sessions_closed_total{job="coord", instance="n1", reason="expired"}', values: "0x11 200x59 400x58"}
       - {series: 'coord_service_instances{job="coord", instance="n1", state="passing"}', values: "40x130"}
       - {series: 'coord_session_expired_instances_total{job="coord", instance="n1"}', values: "0x130"}
       - {series: 'coord_session_expired_services_total{job="coord", instance="n1"}', values: "0x130"}
@@ -558,7 +556,7 @@ tests:
       - {series: 'coord_raft_term{job="coord", namespace="b", instance="n1"}', values: "2x20"}
       - {series: 'coord_sessions{job="coord", namespace="a", instance="n1", kind="session"}', values: "100x10 0x10"}
       - {series: 'coord_sessions{job="coord", namespace="b", instance="n1", kind="session"}', values: "9000x20"}
-      - {series: 'coord_sessions_closed_total{job="coord", namespace="a", instance="n1", reason="expired"}', values: "0x10 100x10"}
+      - {series: 'coord_sessions_expired_total{job="coord", namespace="a", instance="n1", kind="session"}', values: "0x10 100x10"}
     promql_expr_test:
       - expr: count by (alertname, namespace) (ALERTS)
         eval_time: 13m

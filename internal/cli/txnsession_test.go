@@ -4,12 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/base64"
-	"io"
 	"net"
-	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"strings"
 	"testing"
@@ -258,34 +253,6 @@ func TestTxnFencesOfProcess(t *testing.T) {
 			}))
 			d.shows(d.invoice(func() {}), outer.want)
 		})
-	}
-}
-
-// TestTxnAtOlderMember has a proxy that makes a member refuse a guard and drop a result.
-func TestTxnAtOlderMember(t *testing.T) {
-	member := strings.TrimPrefix(startMember(t), "http://")
-	proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-		r.SetURL(&url.URL{Scheme: "http", Host: member})
-		if strings.HasSuffix(r.In.Header.Get("Coord-Session"), ";guard") {
-			r.Out.Header.Set("Coord-Session", "unknown")
-		}
-		if r.In.Method == http.MethodPost && r.In.URL.Path == "/v1/txn" {
-			r.Out.Body, r.Out.ContentLength = io.NopCloser(strings.NewReader(`{"checks":[{"path":"/"}]}`)), -1
-		}
-	}})
-	defer proxy.Close()
-	t.Setenv("COORD_ENDPOINTS", proxy.URL)
-	t.Setenv("COORD_TIMEOUT", slowest.String())
-	t.Setenv("TMPDIR", t.TempDir())
-
-	s := lockScript{t}
-	s.acquire("a", "--ttl", "1h")
-	s.must("locks", "acquire", "b")
-	s.release("a")
-
-	r := execute(t.Context(), `{"ops":[{"op":"get","path":"/"}]}`, "txn", "--idempotency-key", "k")
-	if r.code != 1 || !strings.Contains(r.err, "upgrade it") || !strings.Contains(r.err, "results are incomplete") {
-		t.Errorf("got\n%s\nwant a note about the guard, and an error about the results", r.show())
 	}
 }
 

@@ -2,15 +2,11 @@ package admincmd
 
 import (
 	"context"
-	"errors"
-	"strconv"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
-	"github.com/coord-kv/coord/internal/protocol/support"
 )
 
 // noteRemaining says which sessions outlive a removed account. Ending them would pass their locks
@@ -44,14 +40,9 @@ func noteRemaining(ctx context.Context, a *command.Invocation, account string) {
 func sessionsOf(ctx context.Context, a *command.Invocation, account string) (all []spec.Session, _ error) {
 	var in spec.SessionPage
 	for {
-		page, answer, err := coord.Ask(ctx, a.Client, spec.ListSessions, &in)
+		page, _, err := coord.Ask(ctx, a.Client, spec.ListSessions, &in)
 		if err != nil {
 			return nil, err
-		}
-
-		// In the response of members of release 0.8, no session has an account.
-		if version, _ := strconv.Atoi(answer.Header.Get(support.VersionHeader)); version < stateversion.SessionAccounts {
-			return nil, errors.New("the member's release doesn't show their accounts")
 		}
 
 		for _, s := range page.Sessions {

@@ -3,10 +3,8 @@ package nodecmd
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -16,7 +14,6 @@ import (
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/manual"
-	"github.com/coord-kv/coord/op"
 )
 
 func newTxn(g *command.Globals) *cobra.Command {
@@ -55,11 +52,15 @@ doesn't exist, or the session has ended. In both cases nothing has changed, and 
 				return command.Failed(err, "do the transaction")
 			}
 
-			res, answer, err := sendTxn(ctx, a, body, req)
+			var res spec.TxnAnswer
+			answer, err := a.SendJSON(ctx, spec.RunTxn.Info, body, req)
+			if err == nil {
+				err = json.Unmarshal(answer.Body, &res)
+			}
 			if err != nil {
 				return command.Failed(err, "do the transaction")
 			}
-			printTxn(a, res, answer)
+			printTxn(a, &res, answer)
 			return nil
 		}),
 	}
@@ -67,34 +68,6 @@ doesn't exist, or the session has ended. In both cases nothing has changed, and 
 	c.Flags().StringVar(&session, "session", "", "session of the transaction (default: COORD_SESSION)")
 	w.AddTo(c, false)
 	return g.WithFlags(c)
-}
-
-// sendTxn allows for members of release 0.8. They refuse asGuard, and drop results if a key is
-// repeated with more fencing tokens.
-func sendTxn(ctx context.Context, a *command.Invocation, body []byte, w command.WriteOptions) (*spec.TxnAnswer, *coord.Answer, error) {
-	answer, err := a.SendJSON(ctx, spec.RunTxn.Info, body, w)
-	if strings.HasSuffix(w.Session, asGuard) && errors.Is(err, &op.Error{Code: op.BadRequest}) && strings.Contains(err.Error(), "must be a session id") {
-		a.Note("this member can't refuse the transaction if the session ends meanwhile; upgrade it")
-		w.Session, w.Secret = "", ""
-		answer, err = a.SendJSON(ctx, spec.RunTxn.Info, body, w)
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-
-	var res spec.TxnAnswer
-	var sent map[string][]json.RawMessage
-	if err := json.Unmarshal(answer.Body, &res); err != nil {
-		return nil, nil, err
-	}
-	if json.Unmarshal(body, &sent) == nil && len(res.Results) < len(sent[res.Branch]) {
-		return nil, nil, &command.Error{
-			Code: command.ExitOther, Err: fmt.Errorf("the transaction was done at zxid %d, but its results are incomplete", res.Zxid),
-			Why:  "its key was first used with fewer fencing tokens, which this member can't handle",
-			Next: "to see the results, repeat it with the same key at an upgraded member",
-		}
-	}
-	return &res, answer, nil
 }
 
 func readTxn(a *command.Invocation, file string) ([]byte, error) {

@@ -175,7 +175,7 @@ func never(c recipe.Conn) []op.Op {
 		return []op.Op{&op.Check{Path: nowhere, If: op.Always}}
 	}
 
-	// Members of release 0.8 may get the retry, and recognise only this failure.
+	// At a lower state version, another member may get the retry, and recognise only this failure.
 	return []op.Op{&op.Check{Path: op.Root, If: op.Cond{Absent: true}}}
 }
 
