@@ -50,6 +50,8 @@ func (c *call) owned(id op.SessionID, at op.Level) (fsm.Session, error) {
 func (c *call) checkOwner(s fsm.Session, from, secret string) error {
 	if !isSecret(secret, s) {
 		c.s.metrics.AuthFailed("bad_session_secret")
+
+		// Clients recognise these errors by "the secret of session ", and await no new token.
 		if secret == "" {
 			return op.Errorf(op.Unauthenticated, "%s is missing: the secret of session %s", from, s.ID)
 		}

@@ -232,7 +232,7 @@ func (f *failures) add(at endpoint.Endpoint, r *Request, err error) (retry bool)
 		retry = again == errcode.AtOnce || again == errcode.Later || e.Code == op.OutcomeUnknown
 		switch {
 		case e.Code == op.Unauthenticated:
-			retry = r.Path != livePath && f.cfg.awaitsToken()
+			retry = r.Path != livePath && !refusesSecret(e) && f.cfg.awaitsToken()
 		case errors.Is(e, errBlocked):
 			retry = f.awaitsProxy(r)
 		}

@@ -83,6 +83,10 @@ func (c *config) accepted() {
 	}
 }
 
+// refusesSecret reports whether a 401 is about the secret of a session, which no other token cures.
+// Only its text tells it from the refusal of a token.
+func refusesSecret(e *Error) bool { return strings.Contains(e.Detail, "the secret of session ") }
+
 // awaitsToken records a refusal of the token, and reports whether calls should wait for a new one.
 // They share the time, or a Keeper would start it again with each session.
 func (c *config) awaitsToken() bool {

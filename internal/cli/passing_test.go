@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/election"
 	"github.com/coord-kv/coord/coord/queue"
@@ -54,6 +55,16 @@ func (l *lastingClients) dialProxy(_ context.Context, _, addr string) (net.Conn,
 		}
 	}()
 	return mine, nil
+}
+
+// showPage closes all connections, and lets the proxy respond by itself for a while.
+func (l *lastingClients) showPage(status int32, during time.Duration) {
+	l.status.Store(status)
+	for conn := range l.conns.Range {
+		conn.(net.Conn).Close()
+	}
+	time.Sleep(during)
+	l.status.Store(0)
 }
 
 func (l *lastingClients) issue(name string) {
@@ -131,16 +142,42 @@ func TestClientsOutlastProxyPage(t *testing.T) {
 	for _, status := range []int32{200, 404} {
 		t.Run(fmt.Sprint(status), func(t *testing.T) {
 			withLastingClients(t, func(l *lastingClients) {
-				l.status.Store(status)
-				for conn := range l.conns.Range {
-					conn.(net.Conn).Close()
-				}
-				time.Sleep(30 * time.Second)
-				l.status.Store(0)
+				l.showPage(status, 30*time.Second)
 				l.expectAtWork()
 			})
 		})
 	}
+}
+
+// A new token can't cure these refusals, so they don't wait for one.
+func TestRefusalsThatAwaitNoToken(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		d.check(os.WriteFile("token", []byte(d.must("coord accounts add ops")), 0o600))
+		d.must("coord rules set / ops=admin")
+		var opened spec.Opened
+		d.check(json.Unmarshal([]byte(d.must("coord sessions open -o json")), &opened))
+
+		c, err := coord.New(d.dialer(), coord.WithTokenFile("token"))
+		d.check(err)
+		defer c.Close()
+		_, _, err = coord.Ask(d.Context(), c, spec.WhoAmI, &spec.None{})
+		d.check(err)
+
+		began := time.Now() // virtual
+		for _, secret := range []string{"", strings.Repeat("A", 22)} {
+			header := command.WriteOptions{Secret: secret}.Header()
+			_, _, err = coord.Ask(d.Context(), c, spec.OfSessions.KeepAlive, &spec.SessionName{ID: opened.ID.String()}, header)
+			if !errors.Is(err, coord.ErrUnauthenticated) || time.Since(began) > time.Second {
+				d.Errorf("with the secret %q: %v after %s, want unauthenticated at once", secret, err, time.Since(began))
+			}
+		}
+
+		began = time.Now()
+		d.shows(d.shell("coord accounts rm -y ops --user= --token-file token"), "couldn't list them: unauthenticated")
+		if waited := time.Since(began); waited > time.Second {
+			d.Errorf("the removal of the own account has waited for %s", waited)
+		}
+	})
 }
 
 func TestClientsOutlastLateToken(t *testing.T) {

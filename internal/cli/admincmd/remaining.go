@@ -38,9 +38,16 @@ func noteRemaining(ctx context.Context, a *command.Invocation, account string) {
 }
 
 func sessionsOf(ctx context.Context, a *command.Invocation, account string) (all []spec.Session, _ error) {
+	// The caller may have removed its own account. a.Client would then wait for a new token.
+	client, err := coord.New(append(a.ClientOptions(), coord.WithEndpoints(a.Endpoints...))...)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+
 	var in spec.SessionPage
 	for {
-		page, _, err := coord.Ask(ctx, a.Client, spec.ListSessions, &in)
+		page, _, err := coord.Ask(ctx, client, spec.ListSessions, &in)
 		if err != nil {
 			return nil, err
 		}
