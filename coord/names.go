@@ -2,7 +2,6 @@ package coord
 
 import (
 	"context"
-	"errors"
 	"net"
 	"sync"
 	"time"
@@ -17,8 +16,6 @@ const (
 	lookupInterval = time.Minute
 	// maxAnswerAge limits the use of an answer, because an address's next owner would get the token.
 	maxAnswerAge = 10 * time.Minute
-	// queryTimeout is the shortest timeout that a resolver has for one query.
-	queryTimeout = time.Second
 )
 
 // nameCache resolves names, and keeps the last answers for an outage of DNS, which often fails
@@ -130,13 +127,10 @@ func (n *nameCache) finish(host string, addrs []string, err error) {
 	h.err = err
 	close(h.done)
 
-	// Go also reports "no such host" if the query with the right search domain has timed out, and
-	// the other domains lack the name. Only a quick denial rules that out.
-	switch dns, _ := errors.AsType[*net.DNSError](err); {
-	case err == nil:
+	// Even "no such host" keeps the last answer. Go reports that too if the query with the right
+	// search domain has failed, and the other domains lack the name.
+	if err == nil {
 		h.addrs, h.answered = addrs, time.Now()
-	case dns != nil && dns.IsNotFound && time.Since(h.began) < queryTimeout:
-		h.addrs = nil
 	}
 
 	if !n.closed {

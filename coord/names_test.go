@@ -26,12 +26,11 @@ func TestLastAnswer(t *testing.T) {
 		now, later string // later is after 5 s
 		expires    bool
 	}{
-		"new address":        {dnsReply{addr: "new"}, "new", "new", false},
-		"slow":               {dnsReply{after: time.Second, addr: "new"}, "old", "new", false},
-		"failure":            {dnsReply{err: broken}, "old", "old", true},
-		"silence":            {dnsReply{after: time.Hour}, "old", "old", true},
-		"no such name":       {dnsReply{err: unknown}, "", "", true},
-		"one query was lost": {dnsReply{after: 2 * time.Second, err: unknown}, "old", "old", true},
+		"new address":  {dnsReply{addr: "new"}, "new", "new", false},
+		"slow":         {dnsReply{after: time.Second, addr: "new"}, "old", "new", false},
+		"failure":      {dnsReply{err: broken}, "old", "old", true},
+		"silence":      {dnsReply{after: time.Hour}, "old", "old", true},
+		"no such name": {dnsReply{err: unknown}, "old", "old", true}, // also Go's error after a SERVFAIL
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var reply atomic.Pointer[dnsReply]
