@@ -76,7 +76,8 @@ func (e *engine) connect() transport {
 			e.fail(err)
 			return nil
 		}
-		if e.cfg.account && errors.Is(err, ErrUnauthenticated) {
+		outlasted := errors.Is(err, endpoint.ErrProxyRefusal) && e.isSession() // until its deadline
+		if e.cfg.account && errors.Is(err, ErrUnauthenticated) && !outlasted {
 			e.tokenRefused(err)
 			return nil
 		}

@@ -290,8 +290,10 @@ func (c *config) foreignError(at endpoint.Endpoint, resp *http.Response) *Error 
 		e.Detail += "; a proxy that decodes URLs can't pass this name on: see " + manual.Ref("docs/proxies.md")
 	case status == http.StatusUnauthorized:
 		e.Code = op.Unauthenticated
+		e.WithCause(endpoint.ErrProxyRefusal)
 	case status == http.StatusForbidden:
 		e.Code = op.Denied
+		e.WithCause(endpoint.ErrProxyRefusal)
 	case status == http.StatusNotFound:
 		e.Code = op.NoMember
 		e.WithCause(endpoint.Foreign)

@@ -149,6 +149,46 @@ func TestClientsOutlastProxyPage(t *testing.T) {
 	}
 }
 
+// Only a member can refuse a holder, whichever way its token was given.
+func TestHoldersOutlastProxyRefusal(t *testing.T) {
+	command.SurviveHangup(syscall.SIGPIPE) // see withLastingClients
+	for _, status := range []int32{400, 401, 403} {
+		runDrill(t, 1, nil, func(d *drill) {
+			l := &lastingClients{drill: d}
+			token := strings.TrimSpace(d.must("coord accounts add shop"))
+			c, err := coord.New(coord.WithDialer(l.dialProxy), coord.WithToken(token))
+			d.check(err)
+			defer c.Close()
+			s, err := c.Session(d.Context(), coord.TTL(30*time.Second))
+			d.check(err)
+
+			var kept struct{ ID, Secret string }
+			d.Setenv("COORD_TOKEN", token)
+			d.check(json.Unmarshal([]byte(d.must("coord sessions open --ttl 30s -o json --user=")), &kept))
+			d.Setenv("COORD_SESSION", kept.ID)
+			d.Setenv("COORD_SESSION_SECRET", kept.Secret)
+
+			var running sync.WaitGroup
+			defer running.Wait()
+			ctx, cancel := context.WithCancel(command.WithClientOptions(d.Context(), coord.WithDialer(l.dialProxy)))
+			defer cancel()
+			running.Go(func() {
+				if r := execute(ctx, "", "sessions", "keepalive", "--hold", "--user="); ctx.Err() == nil {
+					d.Errorf("after a page with %d, the command has ended: %s", status, r.err)
+				}
+			})
+
+			time.Sleep(5 * time.Second)
+			l.showPage(status, 10*time.Second)
+			time.Sleep(time.Minute)
+			if err := context.Cause(s.Context()); err != nil {
+				d.Errorf("after a page with %d, the session has ended: %v", status, err)
+			}
+		})
+		t.Setenv("COORD_TOKEN", "")
+	}
+}
+
 // A new token can't cure these refusals, so they don't wait for one.
 func TestRefusalsThatAwaitNoToken(t *testing.T) {
 	runDrill(t, 1, nil, func(d *drill) {

@@ -16,6 +16,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -436,15 +437,13 @@ func (l *keptSession) keep(ctx context.Context) error {
 
 // over reports whether another attempt is useless.
 func (l *keptSession) over(err error) bool {
-	if errors.Is(err, coord.ErrUnauthenticated) && !l.a.RereadsToken() {
+	refused := errors.Is(err, coord.ErrDenied) || (errors.Is(err, coord.ErrUnauthenticated) && !l.a.RereadsToken())
+	if refused && !errors.Is(err, endpoint.ErrProxyRefusal) {
 		return true
 	}
-	for _, code := range [...]op.Code{op.SessionExpired, op.NoSession, op.Denied} {
-		if errors.Is(err, &op.Error{Code: code}) {
-			return true
-		}
-	}
-	return !time.Now().Before(l.safe)
+
+	ended := errors.Is(err, &op.Error{Code: op.SessionExpired}) || errors.Is(err, &op.Error{Code: op.NoSession})
+	return ended || !time.Now().Before(l.safe)
 }
 
 // closing is the maximum time for ending a session, because an interrupted command waits for it.

@@ -34,6 +34,10 @@ const (
 	ClientCert      Failure = "client_certificate"
 )
 
+// ErrProxyRefusal is the cause of a 401 or 403 that isn't a member's, and so ends no session. It is
+// no Failure, because the advice is the same as for a member's refusal.
+var ErrProxyRefusal = errors.New("refused by a proxy")
+
 const viaSocket = "on a member's machine, -e unix:DATA_DIR/admin.sock needs no token or certificate"
 
 func (f Failure) Error() string { return string(f) }
