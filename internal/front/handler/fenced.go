@@ -31,6 +31,18 @@ func behind(checks, ops []op.Op) []op.Op {
 	return out
 }
 
+// LeadingChecks returns how many results at the start of res are empty, as those of checks are. The
+// last result never counts. The length of the request is no guide, because a retry that the state
+// refuses has another form than its first attempt.
+func LeadingChecks(res *op.Result) (n int) {
+	for ; n < len(res.Results)-1; n++ {
+		if r := &res.Results[n]; r.Stat != nil || r.Count != 0 || len(r.Nodes) > 0 {
+			break
+		}
+	}
+	return n
+}
+
 // Unfenced removes the results of the n checks from res.
 func Unfenced(n int, o op.Op, res *op.Result) *op.Result {
 	if len(res.Results) < n || n == 0 {

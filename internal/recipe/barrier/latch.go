@@ -124,7 +124,7 @@ func (l *Latch) CountDown(ctx context.Context, id string) (Count, error) {
 	case err != nil:
 		return Count{}, err
 	}
-	return l.count(&res.Results[2])
+	return l.count(&res.Results[len(res.Results)-1])
 }
 
 var errCounted = errors.New("it needs no count, or has this one")
