@@ -71,3 +71,8 @@ func TestInterruptedDownload(t *testing.T) {
 		t.Errorf("exit code %d, output %q; want a failure that says interrupted", code, &out)
 	}
 }
+
+// A guessed subcommand is a file name, so the user must learn where the cluster's data is now.
+func TestBackupNamesItsFile(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) { d.shows(d.shell("coord backup ls"), "saved …, in the file ls") })
+}

@@ -107,7 +107,7 @@ func saveBackup(a *command.Invocation, file string, write func(io.Writer) error)
 	case a.Output == "json":
 		return a.Out.Encode(info)
 	}
-	a.Note("saved %s", backupSummary(info))
+	a.Note("saved %s, in the file %s", backupSummary(info), command.Pasteable(file))
 	return nil
 }
 
