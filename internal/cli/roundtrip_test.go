@@ -283,3 +283,14 @@ func (r *roundTrip) exchange(frame []byte) []byte {
 	r.must(err)
 	return reply
 }
+
+func TestGetOfBinaryData(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		d.do(&op.Create{Path: "/key", Data: []byte("\xff\x00")})
+		for line, want := range map[string]string{"coord get /key": "\xff\x00\n", "coord get --raw /key": "\xff\x00"} {
+			if got := d.must(line); got != want {
+				d.Errorf("%s: got %q, want %q", line, got, want)
+			}
+		}
+	})
+}

@@ -26,7 +26,7 @@ func newGet(g *command.Globals) *cobra.Command {
 		Short: "Print the data of a node",
 		Long: `Print the data of a node.
 
-If the data is text, a line break is added at the end unless there is one. --raw prints the exact bytes. -o json
+A line break is added at the end unless there is one, also to binary data. --raw prints the exact bytes. -o json
 prints the node in the format of /v1/nodes: text as "data", other bytes as "data_base64".`,
 		Example: `  coord get /app/db-url
   coord get /app/db-url --at 14:02
