@@ -14,7 +14,7 @@
 //
 //	session           the order of each client's operations, and each write before the reads that have returned it
 //	causal            the same, and the order that messages between clients create
-//	read your writes  each client's writes before its later reads and writes
+//	read your writes  the order of each client's operations, except that between two reads
 //	monotonic reads   the order of each client's reads, and that of its writes
 //
 // Only causal consistency counts messages between clients, so it can break while sequential consistency is kept. A write without

@@ -59,10 +59,11 @@ func SessionConsistency(ops []*Operation) *Violation {
 	return judge(ops, programOrder, (*search).causalSequences)
 }
 
-// ReadYourWrites requires for each client a sequence in which its reads follow its earlier writes. The writes of any one client
-// keep their order.
+// ReadYourWrites requires for each client a sequence in which its reads keep their places between its writes. The writes of any
+// one client keep their order.
 func ReadYourWrites(ops []*Operation) *Violation {
-	return judge(ops, func(a, b *Operation) bool { return a.Kind == Write && programOrder(a, b) }, (*search).ownSequences)
+	order := func(a, b *Operation) bool { return (a.Kind == Write || b.Kind == Write) && programOrder(a, b) }
+	return judge(ops, order, (*search).ownSequences)
 }
 
 // MonotonicReads requires for each client a sequence in which its reads keep their order. So do the writes of any one client.

@@ -64,6 +64,8 @@ func TestGuarantees(t *testing.T) {
 		"A write a 2; B write b 3; B read a 2; A read b 3": "lin:2>3 seq:2>3",
 		// B writes after it has read a, so C can't see b before a.
 		"A write a 2; B read a 2; B write b 3; C read b 3; C read a 2": "causal:4>5 lin:3>5 seq:4>5 session:4>5",
+		// B has read a before it wrote, so a can't follow that write.
+		"A write a 2; B read a 2; B write b 3; B read a 2": "causal:3>4 lin:3>4 ryw:3>4 seq:3>4 session:3>4",
 		// The last read is stale too, but harmless.
 		"A write a 2; A read x 1; B write b 3; B read a 2": "causal:1>2 lin:3>4 ryw:1>2 seq:1>2 session:1>2",
 

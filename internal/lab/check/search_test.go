@@ -133,7 +133,7 @@ func (ops definitions) verdicts(bound time.Duration) map[string]bool {
 		"seq":     ops.sequence("ABC", own("write>write write>read read>read read>write"), value),
 		"causal":  ops.causal(true, map[*Operation]*Operation{}),
 		"session": ops.causal(false, map[*Operation]*Operation{}),
-		"ryw":     ops.eachClient(own("write>write write>read"), value),
+		"ryw":     ops.eachClient(own("write>write write>read read>write"), value),
 		"mono":    ops.eachClient(own("write>write read>read"), value),
 	}
 }
