@@ -557,7 +557,6 @@ var Addresses = class {
     } catch (error) {
       this.#failure = /** @type {Error} */
       error;
-      if (Object(error).code === "ENOTFOUND") this.#expires = 0;
     }
   }
 };

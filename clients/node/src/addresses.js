@@ -68,8 +68,8 @@ export class Addresses {
       this.#expires = wallTime() + MAX_AGE;
       this.#failure = null;
     } catch (error) {
+      // Even ENOTFOUND keeps the last answer: with search domains, it can hide a failed zone.
       this.#failure = /** @type {Error} */ (error);
-      if (Object(error).code === "ENOTFOUND") this.#expires = 0;
     }
   }
 }

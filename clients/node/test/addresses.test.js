@@ -44,10 +44,10 @@ test("the last answer serves for a limited time", async () => {
   await assert.rejects(hosts, { code: "EAI_AGAIN" });
 });
 
-test("a removed name has no address", async () => {
+test("the last answer outlasts ENOTFOUND", async () => {
   const { hosts } = await known();
   fail("ENOTFOUND");
-  await assert.rejects(hosts, { code: "ENOTFOUND" });
+  assert.equal(await hosts(), "ab");
 });
 
 test("a late answer serves the next connection", async () => {

@@ -12,7 +12,6 @@ from ._scope import start_thread
 
 DNS_WAIT = 0.2  # seconds, before the last answer is used
 MAX_AGE = 600  # seconds; without TLS, the next owner of an address would get the token
-NO_SUCH_NAME = (socket.EAI_NONAME, getattr(socket, "EAI_NODATA", socket.EAI_NONAME))
 
 Address = tuple[str, int]
 
@@ -60,12 +59,8 @@ class Addresses:
             return self._lookup
 
     def _look_up(self) -> None:
-        try:
-            answer = socket.getaddrinfo(self._host, self._port, 0, socket.SOCK_STREAM)
-        except socket.gaierror as error:
-            if error.errno in NO_SUCH_NAME:
-                self._expires = -math.inf
-            raise
+        # Even "no such name" keeps the last answer: with search domains, it can hide a failed zone.
+        answer = socket.getaddrinfo(self._host, self._port, 0, socket.SOCK_STREAM)
 
         # Known addresses keep their order, because DNS may shuffle its answers.
         found = list(dict.fromkeys(_address(*record[4]) for record in answer))

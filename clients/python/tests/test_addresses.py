@@ -39,9 +39,9 @@ class AddressesTest(unittest.TestCase):
         self.clock.return_value = MAX_AGE
         self.assertRaisesRegex(OSError, "DNS is down", self.hosts)
 
-    def test_a_removed_name_has_no_address(self):
+    def test_the_last_answer_outlasts_no_such_name(self):
         self.dns.side_effect = socket.gaierror(socket.EAI_NONAME, "no such name")
-        self.assertRaisesRegex(OSError, "no such name", self.hosts)
+        self.assertEqual(self.hosts(), "ab")
 
     def test_a_late_answer_serves_the_next_connection(self):
         ready = threading.Event()
