@@ -93,6 +93,7 @@ func TestLanguagesCalls(t *testing.T) {
 		{"late-ack", "", libraryLateAck},
 		{"refused-ack", "", libraryRefusedAck},
 		{"proxy-error", "", libraryProxyError},
+		{"gateway-pages", "", libraryGatewayPages},
 		{"left-over-term", "", libraryLeftOverTerm},
 		{"left-over-instance", "", libraryLeftOverInstance},
 		{"close", "", libraryClose},

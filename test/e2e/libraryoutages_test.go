@@ -48,6 +48,47 @@ func libraryProxyError(s *stage) {
 	locking.next().expect("result")
 }
 
+// libraryGatewayPages answers renewals and results with the pages that end other calls.
+func libraryGatewayPages(s *stage) {
+	c, relay := s.relayed(passAll)
+	calls, grants := map[string]*driverCall{}, map[string]reply{}
+	for _, verb := range blockVerbs {
+		calls[verb], grants[verb] = s.hold(c, verb, aBlock, nil)
+	}
+
+	statuses := []int{400, 401, 403, 413, 414, 431}
+	var renewals, results atomic.Int64
+	relay.refuse(func(r *http.Request) int {
+		count := &results
+		if isRenewal(r) {
+			count = &renewals
+		}
+		return statuses[int(count.Add(1))%len(statuses)]
+	})
+	s.await("the renewals are repeated", func() bool {
+		for _, grant := range grants {
+			grant.do("check")
+		}
+		return renewals.Load() > 12
+	})
+
+	grants["work"].do("end")
+	grants["once"].do("end")
+	s.await("the results are repeated", func() bool {
+		calls["work"].pending()
+		calls["once"].pending()
+		return results.Load() > 4
+	})
+	relay.reopen()
+
+	s.awaitList("/v1/queues"+s.dir+"/items", "items", 0)
+	grants["lock"].do("end")
+	grants["elect"].do("end")
+	for _, verb := range []string{"lock", "elect", "once"} {
+		calls[verb].next().expect("result")
+	}
+}
+
 func libraryLeftOverTerm(s *stage) {
 	c, relay := s.relayed(passAll)
 	campaign := c.begin("elect", s.name, aBlock)
@@ -69,19 +110,25 @@ func libraryLeftOverInstance(s *stage) {
 	s.awaitList("/v1/services"+s.dir, "instances", 1)
 }
 
-// strandLease makes the relay act like a proxy that refuses everything, until the client has failed
-// to close a lease. The result then has the id. With 400, the client gives up at once, so it needs
-// no short ttl or timeout.
+// strandLease lets the member refuse renewals, until the client has failed to close a lease. The
+// result then has the id. With 400, the client gives up at once, so it needs no short timeout.
 func strandLease(r *relay) *atomic.Value {
 	lease := new(atomic.Value)
 	r.refuse(func(request *http.Request) int {
 		if id, ok := strings.CutPrefix(request.URL.Path, "/v1/leases/"); ok && request.Method == "DELETE" {
 			lease.Store(id)
 			r.reopen()
+			return http.StatusBadRequest
 		}
-		return http.StatusBadRequest
+		return spoil(request)
 	})
 	return lease
+}
+
+// spoil passes a request on in a form that the member refuses for good.
+func spoil(r *http.Request) int {
+	r.URL.RawQuery = "unknown=1"
+	return 0
 }
 
 // libraryRefusedAck: an attempt whose result is refused counts, or the job would run for ever.
@@ -97,7 +144,7 @@ func libraryRefusedAck(s *stage) {
 			return http.StatusServiceUnavailable // a renewal, which is repeated
 		}
 		relay.reopen()
-		return http.StatusForbidden
+		return spoil(r)
 	})
 	first.do("end")
 

@@ -66,6 +66,7 @@ var GrantLostError = class extends CoordError {
 };
 var temporary = /* @__PURE__ */ new WeakSet();
 var problems = /* @__PURE__ */ new WeakMap();
+var fromMember = /* @__PURE__ */ __name((error) => Boolean(problems.get(error)?.code), "fromMember");
 function unreachable(detail, sent = false) {
   const hint = "Check COORD_ENDPOINTS, and for TLS COORD_CACERT, with `coord status`.";
   const error = new CoordError("unreachable", detail, hint);
@@ -146,6 +147,8 @@ var Held = class {
   // a block has begun, and wasn't interrupted by a stop
   expired = false;
   // the clock has ended it, and not a response
+  trouble = "";
+  // why the last renewal has failed
   #lost = false;
   #controller = new AbortController();
   #deadline = Infinity;
@@ -182,6 +185,7 @@ var Held = class {
   extend(deadline) {
     if (!this.valid) return;
     this.#deadline = deadline;
+    this.trouble = "";
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.#expire(), Math.max(deadline - now(), 0));
   }
@@ -214,7 +218,8 @@ var Held = class {
   }
   #expire() {
     this.expired ||= !this.#lost;
-    this.lose("session_expired", "the cluster hasn't confirmed it in time");
+    const why = this.trouble && ` (${this.trouble})`;
+    this.lose("session_expired", `the cluster hasn't confirmed it in time${why}`);
   }
 };
 
@@ -897,6 +902,7 @@ var Transport = class {
       if (error.code === "unauthenticated" && !request.headers?.authorization) {
         if (this.settings.awaitsToken(request.renews)) temporary.add(error);
       }
+      if (request.renews && !fromMember(error)) temporary.add(error);
       if (temporary.has(error) && this.member === member && !scope.cancelled) {
         this.member = (member + 1) % endpoints.length;
       }
@@ -947,14 +953,14 @@ var Transport = class {
       throw unreachable(`${endpoint2} responded with ${status} and broken JSON`, true);
     }
     const isProblem = result?.code && result.outcome;
-    const fromMember = isProblem || MEMBER_HEADER in headers;
-    if (status < 400 && (isJson || status === 204 || fromMember)) {
+    const ofMember = isProblem || MEMBER_HEADER in headers;
+    if (status < 400 && (isJson || status === 204 || ofMember)) {
       this.reached = true;
       this.settings.tokenAccepted();
       return result;
     }
     const busy = status >= 500 ? ![501, 507].includes(status) : [408, 429].includes(status);
-    const noRoute = this.reached && !(busy || fromMember || FINAL_PAGES.includes(status));
+    const noRoute = this.reached && !(busy || ofMember || FINAL_PAGES.includes(status));
     let error;
     if (isProblem) {
       this.reached = true;
@@ -970,7 +976,7 @@ var Transport = class {
     }
     if (busy || noRoute) temporary.add(error);
     else temporary.delete(error);
-    if (fromMember && !busy && status !== 401) this.settings.tokenAccepted();
+    if (ofMember && !busy && status !== 401) this.settings.tokenAccepted();
     throw error;
   }
   async close() {
@@ -1069,6 +1075,7 @@ var GrantLease = class extends Lease {
         const stillWaiting = waiting && waiting === this.#waiting;
         if (stillWaiting && (silent || ENDED.includes(error.code))) this.cancel();
         else if (!temporary.has(error)) held?.lose(error.code, error.message);
+        else if (held) held.trouble = error.message;
         due = Math.min(due, now() + 100 * failures);
       }
     }
@@ -1265,6 +1272,7 @@ var Holder = class extends Scope {
     const left = /* @__PURE__ */ __name(() => this.cancelled ? this.deadline() - now() : longest, "left");
     request.headers = this.#lease?.headers;
     let inDoubt = false;
+    const endOfPages = now() + this.transport.settings.timeout;
     for (let patience = PATIENCE; ; patience += 1e3) {
       try {
         await this.transport.send(scope, request, Math.min(patience, Math.max(left(), 100)));
@@ -1272,7 +1280,8 @@ var Holder = class extends Scope {
       } catch (failure) {
         const error = ours(failure);
         if (inDoubt && error.code === "not_holder") return;
-        if (!temporary.has(error) || left() <= 0 || !worthRetrying()) throw error;
+        const page = !fromMember(error) && now() < endOfPages;
+        if (!(temporary.has(error) || page) || left() <= 0 || !worthRetrying()) throw error;
         inDoubt ||= problems.get(error)?.outcome === "unknown";
         await backoff.wait(error, left());
       }

@@ -21,8 +21,14 @@ export class GrantLostError extends CoordError {
 /** Errors after which another member, or a later attempt, may succeed. @type {WeakSet<Error>} */
 export const temporary = new WeakSet();
 
-/** The problem documents. @type {WeakMap<Error, { outcome: string, operation?: string }>} */
+/**
+ * The problem documents. Only those of a member have a code.
+ * @type {WeakMap<Error, { outcome: string, operation?: string, code?: string }>}
+ */
 export const problems = new WeakMap();
+
+/** Tells a member's error from one of a proxy or the library. @param {Error} error */
+export const fromMember = (error) => Boolean(problems.get(error)?.code);
 
 /** @param {string} detail */
 export function unreachable(detail, sent = false) {

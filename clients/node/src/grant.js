@@ -9,6 +9,7 @@ export class Held {
   fence = "";
   attempted = false; // a block has begun, and wasn't interrupted by a stop
   expired = false; // the clock has ended it, and not a response
+  trouble = ""; // why the last renewal has failed
   #lost = false;
   #controller = new AbortController();
   #deadline = Infinity;
@@ -52,6 +53,7 @@ export class Held {
   extend(deadline) {
     if (!this.valid) return;
     this.#deadline = deadline;
+    this.trouble = "";
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.#expire(), Math.max(deadline - now(), 0));
   }
@@ -90,6 +92,7 @@ export class Held {
 
   #expire() {
     this.expired ||= !this.#lost;
-    this.lose("session_expired", "the cluster hasn't confirmed it in time");
+    const why = this.trouble && ` (${this.trouble})`;
+    this.lose("session_expired", `the cluster hasn't confirmed it in time${why}`);
   }
 }

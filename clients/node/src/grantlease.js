@@ -108,6 +108,7 @@ export class GrantLease extends Lease {
         const stillWaiting = waiting && waiting === this.#waiting;
         if (stillWaiting && (silent || ENDED.includes(error.code))) this.cancel();
         else if (!temporary.has(error)) held?.lose(error.code, error.message);
+        else if (held) held.trouble = error.message;
         due = Math.min(due, now() + 100 * failures);
       }
     }

@@ -2,7 +2,7 @@
 import { inspect } from "node:util";
 import { now, within } from "./clock.js";
 import { GrantLostError, OutcomeUnknownError } from "./errors.js";
-import { hasOwnCause, ours, problems, temporary, unreachable } from "./errors.js";
+import { fromMember, hasOwnCause, ours, problems, temporary, unreachable } from "./errors.js";
 import { Held } from "./grant.js";
 import { GrantLease } from "./grantlease.js";
 import { ENDED } from "./lease.js";
@@ -194,6 +194,7 @@ export class Holder extends Scope {
     request.headers = this.#lease?.headers;
 
     let inDoubt = false;
+    const endOfPages = now() + this.transport.settings.timeout; // a proxy may refuse for good
     for (let patience = PATIENCE; ; patience += 1000) {
       try {
         await this.transport.send(scope, request, Math.min(patience, Math.max(left(), 100)));
@@ -201,7 +202,8 @@ export class Holder extends Scope {
       } catch (failure) {
         const error = ours(failure);
         if (inDoubt && error.code === "not_holder") return; // the response to an attempt was lost
-        if (!temporary.has(error) || left() <= 0 || !worthRetrying()) throw error;
+        const page = !fromMember(error) && now() < endOfPages;
+        if (!(temporary.has(error) || page) || left() <= 0 || !worthRetrying()) throw error;
         inDoubt ||= problems.get(error)?.outcome === "unknown";
         await backoff.wait(error, left());
       }

@@ -1,7 +1,7 @@
 // Requests over HTTP: connections, the change of members, and retries.
 import { now } from "./clock.js";
 import { CoordError, OutcomeUnknownError, ours } from "./errors.js";
-import { problems, temporary, unreachable } from "./errors.js";
+import { fromMember, problems, temporary, unreachable } from "./errors.js";
 import { Pool } from "./pool.js";
 import { Scope } from "./scope.js";
 import { merged } from "./values.js";
@@ -111,6 +111,8 @@ export class Transport {
       if (error.code === "unauthenticated" && !request.headers?.authorization) {
         if (this.settings.awaitsToken(request.renews)) temporary.add(error);
       }
+      // A proxy's page says nothing of a grant.
+      if (request.renews && !fromMember(error)) temporary.add(error);
       if (temporary.has(error) && this.member === member && !scope.cancelled) {
         this.member = (member + 1) % endpoints.length;
       }
@@ -165,15 +167,15 @@ export class Transport {
     }
 
     const isProblem = result?.code && result.outcome;
-    const fromMember = isProblem || MEMBER_HEADER in headers;
-    if (status < 400 && (isJson || status === 204 || fromMember)) {
+    const ofMember = isProblem || MEMBER_HEADER in headers;
+    if (status < 400 && (isJson || status === 204 || ofMember)) {
       this.reached = true;
       this.settings.tokenAccepted();
       return result;
     }
 
     const busy = status >= 500 ? ![501, 507].includes(status) : [408, 429].includes(status);
-    const noRoute = this.reached && !(busy || fromMember || FINAL_PAGES.includes(status));
+    const noRoute = this.reached && !(busy || ofMember || FINAL_PAGES.includes(status));
     let error;
     if (isProblem) {
       this.reached = true;
@@ -191,7 +193,7 @@ export class Transport {
 
     if (busy || noRoute) temporary.add(error);
     else temporary.delete(error);
-    if (fromMember && !busy && status !== 401) this.settings.tokenAccepted();
+    if (ofMember && !busy && status !== 401) this.settings.tokenAccepted();
     throw error;
   }
 

@@ -200,3 +200,8 @@ test("a finished run that expires before its record succeeds", async () => {
   });
   equal(await client.once("a", nothing, { everyMs: 1 }), true);
 });
+
+test("an expiry names the failure of the renewals", async () => {
+  const { client } = fake((route) => (route === "POST /renew" ? SILENCE : null));
+  await rejects(client.lock("a", () => sleep(13_000)), /in time \(unreachable: no response/);
+});

@@ -118,6 +118,10 @@ class Block:
             text = "coord: can't cancel the work under %s: the task that acquired it has ended"
             log.warning(text, self.held._what)
 
+        # A task can be outside its block, which a generator holds. It then gets no GrantLostError.
+        if not self.owns_task:
+            self.held._log_loss()
+
         self._plan_insisting()
         if self.told:
             return

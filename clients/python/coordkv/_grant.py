@@ -6,11 +6,11 @@ import math
 import threading
 import time
 
-from ._errors import GrantLostError
+from ._errors import GrantLostError, log
 from ._scope import Scope
 from ._values import Json, decode_data
 
-EXPIRED = ("session_expired", "the cluster hasn't confirmed it in time")
+EXPIRED = "the cluster hasn't confirmed it in time"
 
 
 class Loss(threading.Event):
@@ -18,6 +18,7 @@ class Loss(threading.Event):
 
     deadline = math.inf
     cause = ("", "")
+    trouble = ""  # why the last renewal has failed
     loop_thread = 0  # of the event loop that runs the block
     wake: threading.Event | None = None  # is set too, for a thread that waits for more
 
@@ -36,11 +37,16 @@ class Loss(threading.Event):
         """A grant that was only told to stop is still held."""
         return self.cause[0] in ("", "closed") and time.monotonic() < self.deadline
 
+    def expired(self) -> bool:
+        """Returns whether the clock has ended the grant, and not a response."""
+        return self.is_set() and self.cause[1].startswith(EXPIRED)
+
     def is_set(self) -> bool:
         if time.monotonic() >= self.deadline:
             # A child's copy isn't renewed. If it just stopped, its parent would report success.
             self._scope.check_process()
-            self.happen(*EXPIRED)
+            detail = f"{EXPIRED} ({self.trouble})" if self.trouble else EXPIRED
+            self.happen("session_expired", detail)
         return super().is_set()
 
     __bool__ = is_set  # or `if grant.lost` would always be true
@@ -80,6 +86,11 @@ class Held:
         code, detail = self._loss.cause
         hint = "Stop the work that needs it, and acquire it again."
         return GrantLostError(code, f"lost {self._what}: {detail}", hint)
+
+    def _log_loss(self) -> None:
+        """Logs a loss, but not a stop that the program has asked for."""
+        if not self._scope.inherited() and self.lost and self._loss.cause[0] != "closed":
+            log.warning("coord: %s", self._lost_error()._summary)
 
     def _finish(self) -> None:
         """Decides, once, if the work counts: after a signal, it may have returned undone."""

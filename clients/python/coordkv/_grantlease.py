@@ -125,7 +125,7 @@ class GrantLease(Lease):
                 if held and held._loss.renewable():
                     deadline = self._renew(held, patience)
                     if held._loss.renewable():
-                        held._loss.deadline = deadline
+                        held._loss.deadline, held._loss.trouble = deadline, ""
                 elif waiting and time.monotonic() > max(probed, waiting[1]) + PROBE_EVERY:
                     # A long wait keeps its place in line, but must notice a frozen member. This
                     # is no keep-alive: behind a proxy, only the lease's expiry reveals the freeze.
@@ -139,7 +139,9 @@ class GrantLease(Lease):
                 silent = error.code == "unreachable" and failures >= 3
                 if waiting and waiting == self._waiting and (silent or error.code in ENDED):
                     self.cancel()
-                elif held and not error._temporary:
+                elif held and error._temporary:
+                    held._loss.trouble = error._summary
+                elif held:
                     held._loss.happen(error.code, error.args[1])
                     held._loss.deadline = -math.inf
 

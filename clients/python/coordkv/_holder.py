@@ -141,6 +141,7 @@ class Holder(Scope, Generic[H]):
 
         backoff, failures = Backoff(self, self.what), 0
         in_doubt = False
+        end_of_pages = time.monotonic() + self.transport.timeout  # a proxy may refuse for good
         while True:
             try:
                 self.transport.send(lease, request, PATIENCE + min(failures, 8))
@@ -152,7 +153,8 @@ class Holder(Scope, Generic[H]):
                     break  # the response to an attempt was lost
 
                 # A worker has nothing else to do in an outage, but the caller of `once` has.
-                if not error._temporary or (self._kind is not Item and held.lost.is_set()):
+                page = not error._from_member and time.monotonic() < end_of_pages
+                if not (error._temporary or page) or (self._kind is not Item and held.lost):
                     lease.parting = request if error._temporary else None
                     raise
                 failures += 1

@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 
 from ._blocks import Blocks
 from ._errors import CoordError, GrantLostError, log
-from ._grant import EXPIRED, Grant, Held, Item, Run
+from ._grant import Grant, Held, Item, Run
 from ._grantlease import H
 from ._holder import Holder, NotDue
 from ._lease import ENDED
@@ -77,7 +77,11 @@ def hold(holder: Holder[Grant], name: str, wait: float, **sharing: object) -> It
         grant = holder.acquire(wait)
         is_term = "term" in grant._response
         grant._fence = f"{'term:' if is_term else ''}{escape_name(name)}={grant.token}"
-        yield grant
+        try:
+            yield grant
+        except GeneratorExit:  # the block's generator is abandoned, so no caller can get an error
+            grant._log_loss()
+            raise
         grant._finish()
 
         # An operator may have broken the lock since the last renewal. A release would tell as
@@ -152,8 +156,7 @@ def _record(holder: Holder[Run], run: Run) -> None:
     try:
         holder.report(run, Request("POST", url(run._response["release"], status="ok")))
     except CoordError as error:
-        expired = run.lost.is_set() and run._loss.cause == EXPIRED
-        if error.code in ENDED and not expired:  # so by force
+        if error.code in ENDED and not run._loss.expired():  # so by force
             run._loss.happen(error.code, error.args[1])
             run.check()
         if not (error._temporary or error.code in ENDED):

@@ -106,6 +106,8 @@ class Transport:
                 error.hint = "Set COORD_TOKEN or COORD_TOKEN_FILE."
             if error.code == "unauthenticated" and "authorization" not in request.headers:
                 error._temporary = self._settings.awaits_token(request.renews)
+            if request.renews and not error._from_member:  # a proxy's page says nothing of a grant
+                error._temporary = True
             if error._temporary and self.member == member and not scope.cancelled.is_set():
                 self.member = (member + 1) % len(self._pools)
             raise
@@ -200,6 +202,7 @@ class Transport:
             detail = ": ".join(filter(None, [fields.get("operation"), fields.get("detail")]))
             error = CoordError(fields["code"], detail, fields.get("hint", ""))
             error._outcome, error._of_operation = fields["outcome"], "operation" in fields
+            error._from_member = True
         elif status == 413:
             error = CoordError("too_large", f"the proxy at {endpoint} refuses a body of this size")
         else:

@@ -148,3 +148,17 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
             await asyncio.create_task(self.aio.register("web", id="b", address="h", port=1))
             self.assertEqual(self.leases, {1, 2})
         self.assertEqual(self.leases, {2})
+
+    async def test_loss_outside_a_generators_block_is_logged(self):
+        async def rows():
+            async with self.aio.lock("export") as grant:
+                yield grant
+
+        async def consume():
+            async for grant in rows():
+                grant._loss.happen("not_holder", "broken")
+                await asyncio.Future()
+
+        with self.assertLogs("coordkv") as logs:
+            await asyncio.wait([asyncio.create_task(consume())])
+        self.assertIn("lost lock export", logs.output[0])

@@ -2,6 +2,7 @@ import asyncio
 import gc
 import subprocess
 import sys
+import threading
 from concurrent import futures
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -101,6 +102,26 @@ class BlocksTest(FakeCluster):
         del cycle
         gc.collect()
         self.assertEqual(self.leases, set())
+
+    def test_loss_in_an_abandoned_generator_is_logged(self):
+        rows = with_statement(self.client.lock("export"))
+        next(rows)._loss.happen("not_holder", "broken")
+        with self.assertLogs("coordkv") as logs:
+            rows.close()
+        self.assertIn("lost lock export", logs.output[0])
+
+    def test_expiry_names_the_failure_of_the_renewals(self):
+        def pages():
+            while True:
+                yield coordkv.CoordError("unreachable", "401 Unauthorized")
+                repeated.set()
+
+        repeated, self.failures["/renew"] = threading.Event(), pages()
+        self.patch(mock.patch("coordkv._grantlease.RENEW_EVERY", 0.01))
+        with self.assertRaisesRegex(coordkv.GrantLostError, "in time.*401 Unauthorized"):
+            with self.client.lock("l") as grant:
+                repeated.wait()
+                grant._loss.deadline = 0
 
     def test_interrupted_release_is_finished_by_the_lease(self):
         interrupts = iter([True])
