@@ -108,7 +108,7 @@ func libraryJobExit(s *stage) {
 		class   string
 		cost    int64
 	}{
-		{0, "SystemExit", 0},
+		{0, "SystemExit", 1},
 		{"KeyboardInterrupt", "KeyboardInterrupt", 0},
 		{1, "SystemExit", 1},
 		{"BaseException", "BaseException", 1},

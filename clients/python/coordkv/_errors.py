@@ -1,8 +1,8 @@
 """The errors, and the log for those that no caller can get."""
 
 import logging
+import sys
 import traceback
-from types import FrameType
 
 log = logging.getLogger("coordkv")
 
@@ -42,12 +42,20 @@ def unreachable(detail: str, *, sent: bool = False) -> CoordError:
     return error
 
 
-def from_signal_handler(error: BaseException) -> bool:
-    """A program's TimeoutError for `signal.alarm` has the class of a socket's timeout.
+def from_signal_handler(error: BaseException, number: int = 0) -> bool:
+    """Returns whether a handler has raised the error, for this signal or any.
 
-    What tells them apart is that a handler gets the interrupted frame, perhaps in its *args.
+    The class doesn't tell: a program's TimeoutError for `signal.alarm` is like a socket's timeout.
+    But a handler gets the signal's number and the interrupted frame, perhaps in its *args.
     """
-    calls = list(traceback.walk_tb(error.__traceback__))[1:]
-    values = [value for frame, _ in calls for value in frame.f_locals.values()]
-    values += [value[-1] for value in values if isinstance(value, tuple) and value]
-    return any(isinstance(value, FrameType) for value in values)
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    # A look at the variables of a running function would keep their values alive.
+    running = {frame for frame, _ in traceback.walk_stack(sys._getframe(1))}
+
+    for caller, frame in zip(frames, frames[1:]):
+        values: list[object] = []
+        for value in () if frame in running else frame.f_locals.values():
+            values += value[-2:] if type(value) is tuple else [value]
+        if any(value is caller for value in values):
+            return not number or any(type(value) is int and value == number for value in values)
+    return False

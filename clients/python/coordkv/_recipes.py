@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 import json
 import math
+import signal
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -13,7 +14,7 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import Any, TypeVar
 
 from ._blocks import Blocks
-from ._errors import CoordError, GrantLostError, log
+from ._errors import CoordError, GrantLostError, from_signal_handler, log
 from ._grant import Grant, Held, Item, Run
 from ._grantlease import H
 from ._holder import Holder, NotDue
@@ -208,8 +209,12 @@ def _run(holder: Holder[Item], job: Callable[[Item], None], item: Item) -> Reque
 
 
 def _is_orderly(error: BaseException) -> bool:
+    """Returns whether the program is being stopped from outside, so that its job isn't to blame."""
+    if isinstance(error, SystemExit) and error.code:  # another signal may be that of a watchdog
+        return from_signal_handler(error, signal.SIGTERM)
     if isinstance(error, SystemExit):
-        return not error.code
+        earlier = error.__context__
+        return from_signal_handler(error) or (earlier is not None and _is_orderly(earlier))
     return isinstance(error, KeyboardInterrupt) or type(error).__name__ == "GreenletExit"
 
 

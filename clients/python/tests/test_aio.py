@@ -162,3 +162,8 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
         with self.assertLogs("coordkv") as logs:
             await asyncio.wait([asyncio.create_task(consume())])
         self.assertIn("lost lock export", logs.output[0])
+
+    async def test_exit_of_a_job_costs_an_attempt(self):
+        with self.assertRaises(SystemExit):
+            await self.aio.work("q", mock.AsyncMock(side_effect=SystemExit(0)))
+        self.assertEqual((self.requests("/item"), self.leases), ([], set()))

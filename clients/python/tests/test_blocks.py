@@ -1,5 +1,6 @@
 import asyncio
 import gc
+import signal
 import subprocess
 import sys
 import threading
@@ -145,11 +146,34 @@ class BlocksTest(FakeCluster):
 
     def test_only_an_orderly_stop_keeps_the_attempt(self):
         greenlet_exit = type("GreenletExit", (BaseException,), {})
-        orderly = [KeyboardInterrupt(), SystemExit(0), greenlet_exit()]
-        for error in [*orderly, SystemExit(1), BaseException()]:
+        orderly = [KeyboardInterrupt(), greenlet_exit()]
+        for error in [*orderly, SystemExit(0), SystemExit(1), BaseException()]:
             self.sent.clear()
             self.assertRaises(type(error), self.client.work, "q", mock.Mock(side_effect=error))
             self.assertEqual(bool(self.requests("/item/release")), error in orderly, repr(error))
+
+    def test_only_an_exit_for_a_signal_keeps_the_attempt(self):
+        def job(_):
+            try:
+                signal.raise_signal(number)
+            except KeyboardInterrupt:
+                sys.exit()
+
+        class Server:
+            def stop(self, number, frame):
+                sys.exit(128 + number)
+
+        for number, handler, keeps in [
+            (signal.SIGTERM, lambda *_: sys.exit(), True),
+            (signal.SIGTERM, lambda number, frame: sys.exit((lambda: number)()), True),
+            (signal.SIGTERM, Server().stop, True),
+            (signal.SIGINT, signal.default_int_handler, True),
+            (signal.SIGABRT, Server().stop, False),  # gunicorn's limit for a hung worker
+        ]:
+            self.sent.clear()
+            self.addCleanup(signal.signal, number, signal.signal(number, handler))
+            self.assertRaises(SystemExit, self.client.work, "q", job)
+            self.assertEqual(bool(self.requests("/item/release")), keeps, handler)
 
     def test_interrupted_acknowledgement_is_sent_by_the_lease(self):
         self.failures["/item/ack"] = iter([SystemExit(0)])
