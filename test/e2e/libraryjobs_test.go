@@ -65,6 +65,10 @@ func libraryGenerators(s *stage) {
 
 	c.try("elect", s.name, aGenerator).raises("TypeError")
 	c.try("once", s.name, aGenerator, hourly).raises("TypeError")
+	if s.language.name == "node" { // Python's lock takes no function
+		c.try("lock", s.name, aGenerator).raises("TypeError")
+		s.expectHeld("lock", false)
+	}
 	s.read("once").is(dict{"state": "due"})
 }
 

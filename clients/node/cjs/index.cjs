@@ -262,8 +262,9 @@ function eager(call, job) {
   checkFunction(call, job);
   return async (grant) => {
     const result = await job(grant);
-    const rule = `the function of ${call} must do its work or return a promise`;
+    const rule = `the function of ${call} must iterate its generator itself, and return a result`;
     demand(!import_node_util.types.isGeneratorObject(result), rule, result);
+    return result;
   };
 }
 __name(eager, "eager");
@@ -1835,7 +1836,7 @@ var Client = class {
   }
   /** @type {Api["lock"]} */
   async lock(name, use, options = {}) {
-    checkFunction("lock", use);
+    use = eager("lock", use);
     allow(options, "waitMs", "limit", "shared", "atLeastMs", "signal");
     const { limit, shared = false, signal } = options;
     const wait = options.waitMs ?? Infinity;
@@ -1916,9 +1917,9 @@ var Client = class {
     allow(options, "onChange");
     const { onChange = /* @__PURE__ */ __name(() => {
     }, "onChange") } = options;
-    checkFunction("onChange", onChange);
+    const notify = eager("onChange", onChange);
     const target = `/v1/config/${escapeName(app)}`;
-    return liveConfig(this.#transport, target, await this.request("GET", target), onChange);
+    return liveConfig(this.#transport, target, await this.request("GET", target), notify);
   }
   /** @type {Api["push"]} */
   async push(queue, data, options = {}) {

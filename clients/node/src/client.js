@@ -8,7 +8,7 @@ import { Scope } from "./scope.js";
 import { Settings } from "./settings.js";
 import { Transport } from "./transport.js";
 import { Turns } from "./turns.js";
-import { allow, checkFunction, checkTime, decodeData, demand, duration, eager } from "./values.js";
+import { allow, checkTime, decodeData, demand, duration, eager } from "./values.js";
 import { encodeData, escapeName, escapePath, milliseconds } from "./values.js";
 import { toBuffer, toJson, url } from "./values.js";
 import { liveConfig, watch } from "./watch.js";
@@ -121,7 +121,7 @@ export class Client {
 
   /** @type {Api["lock"]} */
   async lock(name, use, options = {}) {
-    checkFunction("lock", use);
+    use = eager("lock", use);
     allow(options, "waitMs", "limit", "shared", "atLeastMs", "signal");
     const { limit, shared = false, signal } = options;
     const wait = options.waitMs ?? Infinity;
@@ -206,9 +206,9 @@ export class Client {
   async config(app, options = {}) {
     allow(options, "onChange");
     const { onChange = () => {} } = options;
-    checkFunction("onChange", onChange);
+    const notify = eager("onChange", onChange);
     const target = `/v1/config/${escapeName(app)}`;
-    return liveConfig(this.#transport, target, await this.request("GET", target), onChange);
+    return liveConfig(this.#transport, target, await this.request("GET", target), notify);
   }
 
   /** @type {Api["push"]} */

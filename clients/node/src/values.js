@@ -30,21 +30,22 @@ export function duration(name, ms = 0) {
 }
 
 /** Calling a generator function does no work. @param {string} call @param {unknown} block */
-export function checkFunction(call, block) {
+function checkFunction(call, block) {
   const valid = typeof block === "function" && !types.isGeneratorFunction(block);
   demand(valid, `${call} needs a plain or async function to run`, block);
 }
 
 /**
- * Lets a job fail that returns a generator, or it would count as done.
- * @template T @param {string} call @param {(grant: T) => unknown} job
+ * Lets a function fail that returns a generator, whose work would run after the grant, or never.
+ * @template T, R @param {string} call @param {(grant: T) => R | PromiseLike<R>} job
  */
 export function eager(call, job) {
   checkFunction(call, job);
   return async (/** @type {T} */ grant) => {
     const result = await job(grant);
-    const rule = `the function of ${call} must do its work or return a promise`;
+    const rule = `the function of ${call} must iterate its generator itself, and return a result`;
     demand(!types.isGeneratorObject(result), rule, result);
+    return result;
   };
 }
 
