@@ -113,6 +113,8 @@ func TestLanguagesCalls(t *testing.T) {
 		{"failing-warning", "node", libraryFailingWarning},
 		{"abort", "node asyncio", libraryAbort},
 		{"abort-holders", "node asyncio", libraryAbortHolders},
+		{"abort-in-outage", "", libraryAbortInOutage},
+		{"abort-write", "node asyncio", libraryAbortWrite},
 		{"abort-drain", "node", libraryAbortDrain},
 		{"cancel-drain", "asyncio", libraryCancelDrain},
 		{"cancel-waits", "asyncio", libraryCancelWaits},

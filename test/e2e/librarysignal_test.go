@@ -1,5 +1,10 @@
 package e2e
 
+import (
+	"net/http"
+	"sync/atomic"
+)
+
 // libraryAbort ends each kind of wait with the option signal. The client stays usable.
 func libraryAbort(s *stage) {
 	c := s.client(nil)
@@ -67,6 +72,76 @@ func libraryAbortHolders(s *stage) {
 
 	s.expectUntried(c.driver)
 	s.hold(c, "once", aBlock, nil)
+}
+
+// libraryAbortInOutage cancels holders whose releases can't arrive, and never time out.
+func libraryAbortInOutage(s *stage) {
+	relay := s.startRelay(s.members[0], passAll)
+	c := s.client(named{"timeout": forever}, relay.only())
+	blocking, options := s.language.name == "python", named{}
+	if !blocking {
+		options["signal"] = c.do("AbortController")
+	}
+	calls, grants := map[string]*driverCall{}, map[string]reply{}
+	for _, verb := range blockVerbs {
+		calls[verb], grants[verb] = s.hold(c, verb, aBlock, options)
+	}
+
+	relay.refuse(refuseAll)
+	if blocking {
+		for _, grant := range grants {
+			grant.do("end", "KeyboardInterrupt")
+		}
+		for _, call := range calls {
+			call.next().raises("KeyboardInterrupt")
+		}
+	} else {
+		options["signal"].(reply).do("abort")
+		for _, grant := range grants {
+			grant.do("lost")
+			grant.do("end")
+		}
+		for verb, call := range calls {
+			s.expectAborted(verb, call)
+		}
+	}
+
+	relay.reopen()
+	for _, verb := range blockVerbs {
+		s.await("the grant of "+verb+" is released", func() bool { return !s.held(verb) })
+	}
+	s.expectUntried(c.driver)
+}
+
+// libraryAbortWrite cancels a write in an outage. In Node, the signal of its fence's call does that.
+func libraryAbortWrite(s *stage) {
+	relay := s.startRelay(s.members[0], passAll)
+	c := s.client(named{"grace": 0}, relay.only())
+	controller := c.do("AbortController")
+	options := named{"signal": controller}
+	if s.language.name == "node" {
+		_, grant := s.hold(c, "lock", aBlock, options)
+		options = named{"fence": grant}
+	}
+
+	var attempts atomic.Int64
+	relay.refuse(func(r *http.Request) int {
+		if r.Method != http.MethodPut {
+			return 0
+		}
+		attempts.Add(1)
+		return http.StatusServiceUnavailable
+	})
+	writing := c.begin("create", s.dir+"/late", "x", options)
+	s.await("the write is repeated", func() bool { return attempts.Load() > 1 })
+	controller.do("abort")
+	writing.next().expect("error")
+
+	before := attempts.Load()
+	c.do("close") // waits for writes that go on
+	if more := attempts.Load() - before; more > 1 {
+		s.t.Errorf("the cancelled write has made %d more attempts; want at most one that was under way", more)
+	}
 }
 
 // libraryAbortDrain shows that a signal drains only its worker, unless it is that of a lost grant.

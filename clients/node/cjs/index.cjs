@@ -327,6 +327,7 @@ function milliseconds(duration2) {
 __name(milliseconds, "milliseconds");
 
 // src/scope.js
+var LAST_RESPONSE = 250;
 var listening = /* @__PURE__ */ new WeakMap();
 function listen(signal, scope) {
   demand(typeof signal.addEventListener === "function", "signal must be an AbortSignal", signal);
@@ -382,6 +383,15 @@ var Scope = class {
     await Promise.all([...this.#children].map((child) => child.close()));
     this.#detach();
   }
+  /** Returns when the promise has settled, or the scope ends. @param {Promise<unknown>} promise */
+  until(promise) {
+    return new Promise((resolve2, reject) => {
+      const wake = /* @__PURE__ */ __name(() => resolve2(null), "wake");
+      promise.then(wake, reject).finally(() => this.onCancel.delete(wake));
+      if (this.cancelled) wake();
+      else this.onCancel.add(wake);
+    });
+  }
   /** Returns false if the scope is cancelled. @param {number} ms @returns {Promise<boolean>} */
   sleep(ms) {
     return new Promise((resolve2) => {
@@ -393,6 +403,20 @@ var Scope = class {
       const timer = setTimeout(wake, this.cancelled ? 0 : ms);
       this.onCancel.add(wake);
     });
+  }
+};
+var Requests = class extends Scope {
+  static {
+    __name(this, "Requests");
+  }
+  check() {
+    if (this.cancelled) throw new CoordError("closed", "the call's signal has aborted", "Stop.");
+  }
+  /** Begins nothing new. A request that is under way gets a moment, so its outcome is known. */
+  stop() {
+    if (this.cancelled) return;
+    this.cancelled = true;
+    setTimeout(() => this.cancel(), LAST_RESPONSE).unref();
   }
 };
 var Backoff = class {
@@ -667,7 +691,10 @@ var Pool = class {
     const before = this.#failure;
     const turns = exchange.renews ? this.#renewalTurns : this.#turns;
     return new Promise((resolve2, reject) => {
+      const leave = /* @__PURE__ */ __name(() => reject(unreachable(`${this.endpoint}: no connection in time`)), "leave");
+      scope.onCancel.add(leave);
       const turn = /* @__PURE__ */ __name(async () => {
+        scope.onCancel.delete(leave);
         scope.check();
         if (this.#failure !== before && !this.#hasIdle()) throw this.#failure;
         if (this.#searchFrom <= now() && now() < this.#searchUntil && !this.#hasIdle()) {
@@ -990,7 +1017,7 @@ var Transport = class {
 var VALID = 0.8;
 var RENEW_EVERY = 1e3;
 var PROBE_EVERY = 6e3;
-var LAST_RESPONSE = 250;
+var LAST_RESPONSE2 = 250;
 var GrantLease = class extends Lease {
   static {
     __name(this, "GrantLease");
@@ -1034,7 +1061,7 @@ var GrantLease = class extends Lease {
   /** Ends the wait for a grant. One that has arrived is still renewed. */
   async stopWaiting() {
     const waiting = this.#waiting;
-    const left = waiting?.forItem ? waiting.checked + LAST_RESPONSE - now() : 0;
+    const left = waiting?.forItem ? waiting.checked + LAST_RESPONSE2 - now() : 0;
     if (left > 0) await within(left, Promise.allSettled([waiting?.response]));
     if (!this.#held) this.cancel();
   }
@@ -1113,10 +1140,18 @@ var GrantLease = class extends Lease {
 
 // src/holder.js
 var TAKEN = ["lock_held", "node_exists", "no_space", "quota_exceeded"];
+var RELEASE_WAIT = 1e3;
 var Holder = class extends Scope {
   static {
     __name(this, "Holder");
   }
+  requests = new Requests();
+  #aborted = false;
+  // by the program's signal
+  #leaveAt = 0;
+  // when an aborted call returns
+  /** A result that is still being sent after its call has returned. @type {Promise<void> | null} */
+  #reporting = null;
   /** @type {GrantLease | undefined} */
   #lease;
   /** @type {GrantLease | undefined} */
@@ -1168,7 +1203,7 @@ var Holder = class extends Scope {
         this.backoff.reset();
         return held;
       } catch (failure) {
-        await within(Math.max(limit - now(), 250), this.release());
+        await this.leave(Math.max(limit - now(), 250));
         this.check();
         let error = ours(failure);
         if (error.code === "closed") error = unreachable("the member doesn't respond");
@@ -1224,7 +1259,7 @@ var Holder = class extends Scope {
     const lease = this.#lease = new GrantLease(this.transport);
     await lease.open(sessionTtl, end());
     void lease.tend();
-    if (this.#previous?.exists) await this.#previous.release(end());
+    if (this.#previous?.exists) await this.#await(this.#previous.release(end()));
     this.#leftOver ||= Boolean(this.#previous?.exists);
     return lease;
   }
@@ -1263,10 +1298,28 @@ var Holder = class extends Scope {
     return this.#lease?.deadline() ?? now();
   }
   /**
+   * Returns whether a step of the release has ended before the caller had to go on.
+   * @param {Promise<unknown>} step @param {number} ms
+   */
+  async #await(step, ms = Infinity) {
+    if (!await within(ms, this.requests.until(step))) return false;
+    if (!this.requests.cancelled) return true;
+    this.#leaveAt ||= now() + RELEASE_WAIT;
+    return within(Math.max(this.#leaveAt - now(), 0), step);
+  }
+  /**
    * Sends the result of a job, through an outage. The grant's token makes retries safe.
    * @param {Request} request @param {() => boolean} worthRetrying
    */
   async report(request, worthRetrying = () => true) {
+    const sending = this.#send(request, worthRetrying);
+    if (await this.#await(sending)) return;
+    this.#reporting = sending.catch((error) => {
+      this.warn(`${this.what}: a job may run again, because its end wasn't confirmed: ${error}`);
+    });
+  }
+  /** @param {Request} request @param {() => boolean} worthRetrying */
+  async #send(request, worthRetrying) {
     const scope = new Scope();
     const backoff = new Backoff(scope, this.warn, this.what);
     const longest = Math.max(PATIENCE, this.transport.settings.timeout);
@@ -1288,8 +1341,13 @@ var Holder = class extends Scope {
       }
     }
   }
+  /** Releases. After `ms`, or soon after the program's signal, that goes on in the background. */
+  async leave(ms = Infinity) {
+    await this.#await(this.#release(), ms);
+  }
   /** Closes the lease, or waits for a release that has begun. */
-  async release() {
+  async #release() {
+    if (this.#reporting) await this.#reporting;
     const lease = this.#lease;
     this.#lease = void 0;
     if (lease?.path) this.#previous = lease;
@@ -1297,6 +1355,7 @@ var Holder = class extends Scope {
   }
   /** A job that ran under a lost grant mustn't overlap the next holder. @param {unknown} reason */
   abort(reason) {
+    this.#aborted = true;
     if (reason instanceof GrantLostError) this.cancel();
     else void this.drain();
   }
@@ -1309,6 +1368,7 @@ var Holder = class extends Scope {
   }
   cancel() {
     super.cancel();
+    if (this.#aborted) this.requests.stop();
     if (this.#block) return this.#block.held.interrupt();
     this.deadline();
     void this.#lease?.stopWaiting();
@@ -1326,7 +1386,7 @@ var Holder = class extends Scope {
     } else {
       this.warn(`releasing ${block.held.what}, whose function still runs after graceMs (${grace})`);
     }
-    await this.release();
+    await this.#release();
     await super.close();
   }
 };
@@ -1338,7 +1398,7 @@ async function hold(holder, check, use, wait = Infinity) {
   const held = await holder.acquire(wait);
   const { grant } = held;
   held.fence = `${check.op === "term" ? "term:" : ""}${escapeName(check.dir)}=${grant.token}`;
-  fences.set(grant, held);
+  fences.set(grant, { held, requests: holder.requests });
   const { timeout } = holder.transport.settings;
   let end = 0;
   try {
@@ -1347,13 +1407,13 @@ async function hold(holder, check, use, wait = Infinity) {
     const body = toJson({ checks: [merged(check, { token: grant.token })] });
     const request = { method: "POST", target: "/v1/txn", body };
     end = now() + timeout;
-    await holder.transport.call(new Scope(), request, end).catch((error) => {
+    await holder.transport.call(holder.requests, request, end).catch((error) => {
       if (error.code === "stale_token") throw held.lose(error.code, error.message);
       holder.warn(`can't tell if ${held.what} was broken: ${error.message}`);
     });
     return outcome.value;
   } finally {
-    await (end ? within(Math.max(end - now(), 0), holder.release()) : holder.release());
+    await holder.leave(end ? Math.max(end - now(), 0) : Infinity);
   }
 }
 __name(hold, "hold");
@@ -1401,7 +1461,7 @@ async function runOnce(holder, job) {
     if (failed) throw outcome.error;
     return true;
   } finally {
-    await holder.release();
+    await holder.leave();
   }
 }
 __name(runOnce, "runOnce");
@@ -1421,7 +1481,7 @@ async function work(holder, job) {
       }
       held.lose("closed", "its job has ended");
     } catch (failure) {
-      await holder.release();
+      await holder.leave();
       const error = ours(failure);
       holder.warnOfCause(error);
       if (held.attempted) holder.warn(`${held.what} may be delivered again: ${error.message}`);
@@ -1437,7 +1497,7 @@ async function keepRegistered(holder, first) {
       await holder.run(held, () => held.signalled());
     } catch (error) {
       first = void 0;
-      await holder.release();
+      await holder.leave();
       await holder.backoff.wait(ours(error));
     }
   }
@@ -1574,7 +1634,9 @@ function poll(target, since) {
   return { method: "GET", target: url(target, { since }), wait: since ? POLL : 0 };
 }
 __name(poll, "poll");
-function watch(transport, what, target, response, signal) {
+async function watch(transport, what, target, signal) {
+  const opening = new Scope(transport.root, signal);
+  const response = await transport.call(opening, { method: "GET", target: url(target, { wait: "0s" }) }).catch((error) => signal?.aborted ? { events: [] } : Promise.reject(error)).finally(() => opening.close());
   let scope;
   const iterator = (async function* () {
     scope = new Scope(transport.root, signal);
@@ -1673,8 +1735,8 @@ var Writer = class {
   static {
     __name(this, "Writer");
   }
-  #scope = new Scope();
-  // never cancelled: that would make the outcome of a write unknown
+  #lasting = new Scope();
+  // never cancelled: a close would make the outcome of a write unknown
   /** @type {Lease | undefined} */
   #lease;
   /** @type {Promise<void> | undefined} */
@@ -1685,14 +1747,15 @@ var Writer = class {
   constructor(transport) {
     this.transport = transport;
   }
-  /** @param {Request} request @returns {Promise<any>} */
-  async write(request, end = now() + this.transport.settings.timeout, again = true) {
+  /** @param {Scope | undefined} scope @param {Request} request @returns {Promise<any>} */
+  async write(scope, request, end = now() + this.transport.settings.timeout, again = true) {
     this.transport.root.check();
-    const lease = needsOwnSession(request) ? void 0 : await this.#enter(end);
+    scope ??= this.#lasting;
+    const lease = needsOwnSession(request) ? void 0 : await this.#enter(scope, end);
     try {
       const keyed = merged(lease?.headers, { "idempotency-key": (0, import_node_crypto.randomUUID)() });
       const headers = merged(request.headers, keyed);
-      return await this.transport.call(this.#scope, merged(request, { headers }), end);
+      return await this.transport.call(scope, merged(request, { headers }), end);
     } catch (error) {
       const ended = ["session_expired", "no_session", "unauthenticated"].includes(ours(error).code);
       if (!(lease && ended && again)) throw error;
@@ -1700,14 +1763,15 @@ var Writer = class {
     } finally {
       lease?.leave();
     }
-    return this.write(request, void 0, false);
+    return this.write(scope, request, void 0, false);
   }
-  /** @param {number} end */
-  async #enter(end) {
+  /** @param {Scope} scope @param {number} end */
+  async #enter(scope, end) {
     while (!this.#lease || this.#lease.cancelled || this.#opening) {
+      scope.check();
       if (now() < this.#noLeaseUntil) return void 0;
       this.#opening ??= this.#open(end).finally(() => this.#opening = void 0);
-      await this.#opening;
+      await scope.until(this.#opening);
     }
     this.#lease.users++;
     if (++this.#keys >= LEASE_KEYS) void this.#lease.close();
@@ -1831,8 +1895,7 @@ var Client = class {
   async watch(path, options = {}) {
     allow(options, "recursive", "signal");
     const target = url(`/v1/watch${escapePath(path)}`, { recursive: Boolean(options.recursive) });
-    const first = await this.request("GET", url(target, { wait: "0s" }));
-    return watch(this.#transport, `the watch of ${path}`, target, first, options.signal);
+    return watch(this.#transport, `the watch of ${path}`, target, options.signal);
   }
   /** @type {Api["lock"]} */
   async lock(name, use, options = {}) {
@@ -1981,7 +2044,7 @@ var Client = class {
   async #send(request, guards) {
     const { fence, ifMatch } = guards;
     const headers = request.headers ??= {};
-    const held = fence && fences.get(fence);
+    const { held, requests } = (fence && fences.get(fence)) ?? {};
     if ("ifMatch" in guards) {
       demand(typeof ifMatch === "string" && ifMatch, "ifMatch must be the etag of a node", ifMatch);
       headers["if-match"] = `"${ifMatch}"`;
@@ -1994,7 +2057,12 @@ var Client = class {
     const { root, settings } = this.#transport;
     const needsKey = request.writes && !("idempotency-key" in headers);
     const keyed = needsKey && DATA_ROUTE.test(request.target);
-    const call = /* @__PURE__ */ __name((end) => keyed ? this.#writer.write(request, end) : this.#transport.call(root, request, end), "call");
+    const call = /* @__PURE__ */ __name(async (end) => {
+      root.check();
+      if (keyed) return this.#writer.write(requests, request, end);
+      const fencedWrite = request.writes && !request.wait && requests;
+      return this.#transport.call(fencedWrite || root, request, end);
+    }, "call");
     try {
       return await (request.wait ? call() : this.#turns.run(settings.timeout, call));
     } catch (error) {

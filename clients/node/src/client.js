@@ -115,8 +115,7 @@ export class Client {
   async watch(path, options = {}) {
     allow(options, "recursive", "signal");
     const target = url(`/v1/watch${escapePath(path)}`, { recursive: Boolean(options.recursive) });
-    const first = await this.request("GET", url(target, { wait: "0s" }));
-    return watch(this.#transport, `the watch of ${path}`, target, first, options.signal);
+    return watch(this.#transport, `the watch of ${path}`, target, options.signal);
   }
 
   /** @type {Api["lock"]} */
@@ -279,7 +278,7 @@ export class Client {
   async #send(request, guards) {
     const { fence, ifMatch } = guards;
     const headers = (request.headers ??= {});
-    const held = fence && fences.get(fence);
+    const { held, requests } = (fence && fences.get(fence)) ?? {};
     if ("ifMatch" in guards) {
       demand(typeof ifMatch === "string" && ifMatch, "ifMatch must be the etag of a node", ifMatch);
       headers["if-match"] = `"${ifMatch}"`;
@@ -294,8 +293,12 @@ export class Client {
     const needsKey = request.writes && !("idempotency-key" in headers);
     const keyed = needsKey && DATA_ROUTE.test(request.target);
     /** @param {number} [end] */
-    const call = (end) =>
-      keyed ? this.#writer.write(request, end) : this.#transport.call(root, request, end);
+    const call = async (end) => {
+      root.check();
+      if (keyed) return this.#writer.write(requests, request, end);
+      const fencedWrite = request.writes && !request.wait && requests;
+      return this.#transport.call(fencedWrite || root, request, end);
+    };
     try {
       return await (request.wait ? call() : this.#turns.run(settings.timeout, call));
     } catch (error) {

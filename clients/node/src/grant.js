@@ -2,7 +2,10 @@
 import { clearTimeout, now, setTimeout } from "./clock.js";
 import { GrantLostError } from "./errors.js";
 
-/** The locks and terms behind the grants that programs have. @type {WeakMap<object, Held>} */
+/**
+ * The locks and terms behind the grants that programs have, and the scopes of their writes.
+ * @type {WeakMap<object, { held: Held, requests: import("./scope.js").Scope }>}
+ */
 export const fences = new WeakMap();
 
 export class Held {

@@ -6,7 +6,7 @@ import { fromMember, hasOwnCause, ours, problems, temporary, unreachable } from 
 import { Held } from "./grant.js";
 import { GrantLease } from "./grantlease.js";
 import { ENDED } from "./lease.js";
-import { Backoff, Scope } from "./scope.js";
+import { Backoff, Requests, Scope } from "./scope.js";
 import { PATIENCE } from "./transport.js";
 import { url } from "./values.js";
 
@@ -14,6 +14,7 @@ import { url } from "./values.js";
 /** @import { Request, Transport } from "./transport.js" */
 
 const TAKEN = ["lock_held", "node_exists", "no_space", "quota_exceeded"];
+const RELEASE_WAIT = 1000; // after the program's signal; then only close waits for the release
 
 /**
  * Acquires one thing, as often as needed. After any trouble, it takes a new lease.
@@ -22,6 +23,11 @@ const TAKEN = ["lock_held", "node_exists", "no_space", "quota_exceeded"];
  * of this scope, because it must be renewed until the block has ended.
  */
 export class Holder extends Scope {
+  requests = new Requests();
+  #aborted = false; // by the program's signal
+  #leaveAt = 0; // when an aborted call returns
+  /** A result that is still being sent after its call has returned. @type {Promise<void> | null} */
+  #reporting = null;
   /** @type {GrantLease | undefined} */
   #lease;
   /** @type {GrantLease | undefined} */
@@ -75,7 +81,7 @@ export class Holder extends Scope {
         this.backoff.reset();
         return held;
       } catch (failure) {
-        await within(Math.max(limit - now(), 250), this.release()); // then only close waits for it
+        await this.leave(Math.max(limit - now(), 250));
         this.check();
         let error = ours(failure);
         if (error.code === "closed") error = unreachable("the member doesn't respond");
@@ -140,7 +146,7 @@ export class Holder extends Scope {
     void lease.tend();
 
     // Otherwise we would wait for our own old grant.
-    if (this.#previous?.exists) await this.#previous.release(end());
+    if (this.#previous?.exists) await this.#await(this.#previous.release(end()));
     this.#leftOver ||= Boolean(this.#previous?.exists);
     return lease;
   }
@@ -183,10 +189,32 @@ export class Holder extends Scope {
   }
 
   /**
+   * Returns whether a step of the release has ended before the caller had to go on.
+   * @param {Promise<unknown>} step @param {number} ms
+   */
+  async #await(step, ms = Infinity) {
+    if (!(await within(ms, this.requests.until(step)))) return false;
+    if (!this.requests.cancelled) return true;
+
+    this.#leaveAt ||= now() + RELEASE_WAIT;
+    return within(Math.max(this.#leaveAt - now(), 0), step);
+  }
+
+  /**
    * Sends the result of a job, through an outage. The grant's token makes retries safe.
    * @param {Request} request @param {() => boolean} worthRetrying
    */
   async report(request, worthRetrying = () => true) {
+    const sending = this.#send(request, worthRetrying);
+    if (await this.#await(sending)) return;
+
+    this.#reporting = sending.catch((error) => {
+      this.warn(`${this.what}: a job may run again, because its end wasn't confirmed: ${error}`);
+    });
+  }
+
+  /** @param {Request} request @param {() => boolean} worthRetrying */
+  async #send(request, worthRetrying) {
     const scope = new Scope(); // a stop mustn't drop the result of a finished job
     const backoff = new Backoff(scope, this.warn, this.what);
     const longest = Math.max(PATIENCE, this.transport.settings.timeout);
@@ -210,8 +238,14 @@ export class Holder extends Scope {
     }
   }
 
+  /** Releases. After `ms`, or soon after the program's signal, that goes on in the background. */
+  async leave(ms = Infinity) {
+    await this.#await(this.#release(), ms);
+  }
+
   /** Closes the lease, or waits for a release that has begun. */
-  async release() {
+  async #release() {
+    if (this.#reporting) await this.#reporting;
     const lease = this.#lease;
     this.#lease = undefined;
     if (lease?.path) this.#previous = lease;
@@ -220,6 +254,7 @@ export class Holder extends Scope {
 
   /** A job that ran under a lost grant mustn't overlap the next holder. @param {unknown} reason */
   abort(reason) {
+    this.#aborted = true;
     if (reason instanceof GrantLostError) this.cancel();
     else void this.drain();
   }
@@ -235,6 +270,7 @@ export class Holder extends Scope {
 
   cancel() {
     super.cancel();
+    if (this.#aborted) this.requests.stop();
     if (this.#block) return this.#block.held.interrupt();
 
     this.deadline();
@@ -256,7 +292,7 @@ export class Holder extends Scope {
       this.warn(`releasing ${block.held.what}, whose function still runs after graceMs (${grace})`);
     }
 
-    await this.release();
+    await this.#release();
     await super.close();
   }
 }

@@ -75,7 +75,11 @@ export class Pool {
     const before = this.#failure;
     const turns = exchange.renews ? this.#renewalTurns : this.#turns;
     return new Promise((resolve, reject) => {
+      const leave = () => reject(unreachable(`${this.endpoint}: no connection in time`));
+      scope.onCancel.add(leave);
+
       const turn = async () => {
+        scope.onCancel.delete(leave);
         scope.check();
         // Otherwise each turn would wait for a frozen member anew.
         if (this.#failure !== before && !this.#hasIdle()) throw this.#failure;

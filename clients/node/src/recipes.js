@@ -1,10 +1,9 @@
 // Locks, elections, runs, workers and registrations: when a program's code runs under a grant.
 import { inspect } from "node:util";
-import { now, within } from "./clock.js";
+import { now } from "./clock.js";
 import { CoordError, GrantLostError, hasOwnCause, ours, temporary } from "./errors.js";
 import { fences } from "./grant.js";
 import { ENDED } from "./lease.js";
-import { Scope } from "./scope.js";
 import { decodeData, escapeName, merged, toJson, url } from "./values.js";
 
 /** @import { Held } from "./grant.js" */
@@ -25,7 +24,7 @@ export async function hold(holder, check, use, wait = Infinity) {
   const held = await holder.acquire(wait);
   const { grant } = held;
   held.fence = `${check.op === "term" ? "term:" : ""}${escapeName(check.dir)}=${grant.token}`;
-  fences.set(grant, held);
+  fences.set(grant, { held, requests: holder.requests });
 
   const { timeout } = holder.transport.settings;
   let end = 0;
@@ -38,14 +37,14 @@ export async function hold(holder, check, use, wait = Infinity) {
     const body = toJson({ checks: [merged(check, { token: grant.token })] });
     const request = { method: "POST", target: "/v1/txn", body };
     end = now() + timeout;
-    await holder.transport.call(new Scope(), request, end).catch((error) => {
+    await holder.transport.call(holder.requests, request, end).catch((error) => {
       if (error.code === "stale_token") throw held.lose(error.code, error.message);
       holder.warn(`can't tell if ${held.what} was broken: ${error.message}`);
     });
     return outcome.value;
   } finally {
     // If the check has used up the caller's time, the release goes on in the background.
-    await (end ? within(Math.max(end - now(), 0), holder.release()) : holder.release());
+    await holder.leave(end ? Math.max(end - now(), 0) : Infinity);
   }
 }
 
@@ -101,7 +100,7 @@ export async function runOnce(holder, job) {
     if (failed) throw outcome.error;
     return true;
   } finally {
-    await holder.release();
+    await holder.leave();
   }
 }
 
@@ -122,7 +121,7 @@ export async function work(holder, job) {
       }
       held.lose("closed", "its job has ended");
     } catch (failure) {
-      await holder.release();
+      await holder.leave();
       const error = ours(failure);
       holder.warnOfCause(error);
       if (held.attempted) holder.warn(`${held.what} may be delivered again: ${error.message}`);
@@ -139,7 +138,7 @@ export async function keepRegistered(holder, first) {
       await holder.run(held, () => held.signalled());
     } catch (error) {
       first = undefined;
-      await holder.release();
+      await holder.leave();
       await holder.backoff.wait(ours(error));
     }
   }

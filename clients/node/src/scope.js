@@ -3,6 +3,8 @@ import { clearTimeout, setTimeout } from "./clock.js";
 import { CoordError } from "./errors.js";
 import { demand } from "./values.js";
 
+const LAST_RESPONSE = 250;
+
 /**
  * The scopes of a signal share one listener, because Node warns of a leak at eleven.
  * @type {WeakMap<AbortSignal, { scopes: Set<Scope>, abort: () => void }>}
@@ -70,6 +72,16 @@ export class Scope {
     this.#detach();
   }
 
+  /** Returns when the promise has settled, or the scope ends. @param {Promise<unknown>} promise */
+  until(promise) {
+    return new Promise((resolve, reject) => {
+      const wake = () => resolve(null);
+      promise.then(wake, reject).finally(() => this.onCancel.delete(wake));
+      if (this.cancelled) wake();
+      else this.onCancel.add(wake);
+    });
+  }
+
   /** Returns false if the scope is cancelled. @param {number} ms @returns {Promise<boolean>} */
   sleep(ms) {
     return new Promise((resolve) => {
@@ -81,6 +93,20 @@ export class Scope {
       const timer = setTimeout(wake, this.cancelled ? 0 : ms);
       this.onCancel.add(wake);
     });
+  }
+}
+
+/** The requests of a recipe and of its fenced writes. The program's signal ends them, no close. */
+export class Requests extends Scope {
+  check() {
+    if (this.cancelled) throw new CoordError("closed", "the call's signal has aborted", "Stop.");
+  }
+
+  /** Begins nothing new. A request that is under way gets a moment, so its outcome is known. */
+  stop() {
+    if (this.cancelled) return;
+    this.cancelled = true;
+    setTimeout(() => this.cancel(), LAST_RESPONSE).unref();
   }
 }
 

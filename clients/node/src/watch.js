@@ -16,9 +16,15 @@ function poll(target, since) {
 
 /**
  * @param {Transport} transport @param {string} what @param {string} target
- * @param {Json} response the first one @param {AbortSignal} [signal]
+ * @param {AbortSignal} [signal]
  */
-export function watch(transport, what, target, response, signal) {
+export async function watch(transport, what, target, signal) {
+  const opening = new Scope(transport.root, signal);
+  const response = await transport
+    .call(opening, { method: "GET", target: url(target, { wait: "0s" }) })
+    .catch((error) => (signal?.aborted ? { events: [] } : Promise.reject(error)))
+    .finally(() => opening.close());
+
   /** @type {Scope | undefined} */
   let scope;
   // The scope begins with the first next(), so that a watch that is never read leaves nothing.

@@ -19,7 +19,7 @@ const LEASE_VERSION = 8; // before this state version, keys outlive their lease 
 export const DATA_ROUTE = /^\/v1\/(nodes|txn|counters|config|queues\/[^/?]+\/(items|failed))\b/;
 
 export class Writer {
-  #scope = new Scope(); // never cancelled: that would make the outcome of a write unknown
+  #lasting = new Scope(); // never cancelled: a close would make the outcome of a write unknown
   /** @type {Lease | undefined} */
   #lease;
   /** @type {Promise<void> | undefined} */
@@ -32,14 +32,15 @@ export class Writer {
     this.transport = transport;
   }
 
-  /** @param {Request} request @returns {Promise<any>} */
-  async write(request, end = now() + this.transport.settings.timeout, again = true) {
+  /** @param {Scope | undefined} scope @param {Request} request @returns {Promise<any>} */
+  async write(scope, request, end = now() + this.transport.settings.timeout, again = true) {
     this.transport.root.check();
-    const lease = needsOwnSession(request) ? undefined : await this.#enter(end);
+    scope ??= this.#lasting;
+    const lease = needsOwnSession(request) ? undefined : await this.#enter(scope, end);
     try {
       const keyed = merged(lease?.headers, { "idempotency-key": randomUUID() });
       const headers = merged(request.headers, keyed);
-      return await this.transport.call(this.#scope, merged(request, { headers }), end);
+      return await this.transport.call(scope, merged(request, { headers }), end);
     } catch (error) {
       // No attempt is in doubt here. In a replaced cluster, the lease's secret is wrong.
       const ended = ["session_expired", "no_session", "unauthenticated"].includes(ours(error).code);
@@ -49,15 +50,16 @@ export class Writer {
       lease?.leave();
     }
 
-    return this.write(request, undefined, false);
+    return this.write(scope, request, undefined, false);
   }
 
-  /** @param {number} end */
-  async #enter(end) {
+  /** @param {Scope} scope @param {number} end */
+  async #enter(scope, end) {
     while (!this.#lease || this.#lease.cancelled || this.#opening) {
+      scope.check();
       if (now() < this.#noLeaseUntil) return undefined;
       this.#opening ??= this.#open(end).finally(() => (this.#opening = undefined));
-      await this.#opening;
+      await scope.until(this.#opening); // other writes may need it too
     }
 
     this.#lease.users++;

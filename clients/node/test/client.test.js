@@ -205,3 +205,43 @@ test("an expiry names the failure of the renewals", async () => {
   const { client } = fake((route) => (route === "POST /renew" ? SILENCE : null));
   await rejects(client.lock("a", () => sleep(13_000)), /in time \(unreachable: no response/);
 });
+
+const stopAt = (ms) => {
+  const stop = new AbortController();
+  void sleep(ms).then(() => stop.abort());
+  return stop.signal;
+};
+const write = (client) => (fence) => client.set("/a", "", { fence });
+
+for (const [name, responses, call] of [
+  ["the start of a watch", 0, (c, signal) => c.watch("/a", { signal }).then((it) => it.next())],
+  ["the wait for a lock", 1, (c, signal) => c.lock("a", nothing, { signal })],
+  ["the end of a lock", 2, (c, signal) => c.lock("a", nothing, { signal })],
+  ["the end of a run", 2, (c, signal) => c.once("a", nothing, { everyMs: 1, signal })],
+  ["an ack", 2, (c, signal) => c.work("a", nothing, { signal })],
+  ["the wait for the lease of a write", 2, (c, signal) => c.lock("a", write(c), { signal })],
+  ["a fenced write", 3, (c, signal) => c.lock("a", write(c), { signal })],
+]) {
+  test(`in an outage, a signal ends ${name}`, async () => {
+    const { client, sent } = fake(() => (sent.length > responses ? SILENCE : null));
+    await call(client, stopAt(500)).catch(nothing);
+    ok(time <= 2000, `took ${time} ms`);
+    await client.close();
+    const late = sent.filter((it) => it.time > 500 && /nodes|txn|locks|watch/.test(it.route));
+    deepEqual(late, []);
+  });
+}
+
+test("a result is still sent after its call has returned, and before the release", async () => {
+  const { client, sent } = fake(() => (sent.length > 2 && time < 3000 ? SILENCE : null));
+  await client.work("a", nothing, { signal: stopAt(500) });
+  await client.close();
+  const routes = sent.filter((it) => it.time >= 3000 && it.route !== "PUT /renew");
+  deepEqual(routes.map((it) => it.route), ["DELETE /ack", RELEASE]);
+});
+
+test("a fenced write that is under way at the signal gets its response", async () => {
+  const { client } = fake((route) => (route.includes("nodes") ? sleep(100) : null));
+  const locking = client.lock("a", write(client), { signal: stopAt(50) });
+  await rejects(locking, { name: "AbortError" });
+});

@@ -18,10 +18,9 @@ from ._client import Client
 from ._errors import CoordError, GrantLostError, log
 from ._grant import Held
 from ._grantlease import GrantLease
+from ._scope import RELEASE_WAIT
 
 T = TypeVar("T")
-
-RELEASE_WAIT = 1.0  # seconds for which a cancelled task waits; the thread then releases alone
 
 # wait_for and TaskGroup can drop a cancellation. That looks like a slow cleanup, so it is repeated
 # only when the grant is about to pass on.

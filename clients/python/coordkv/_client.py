@@ -70,6 +70,7 @@ class Client(Closing):
 
     # These are set in the copies that coordkv.aio makes for each call.
     _own_scope: Scope | None = None
+    _attempts: Scope | None = None  # of a write; unlike the own scope, it outlasts a close
     _queued_at: float | None = None
 
     def __init__(
@@ -348,7 +349,8 @@ class Client(Closing):
         needs_key = request.writes and "idempotency-key" not in request.headers
         try:
             if needs_key and DATA_ROUTE.match(request.target):
-                return self._per_process.get().writer.write(request, end)
+                writer = self._per_process.get().writer
+                return writer.write(scope, self._attempts or transport.lasting, request, end)
             return transport.call(scope, request, end)
         except CoordError as error:
             if error.code != "stale_token" or error._of_operation or fence is UNGUARDED:

@@ -11,7 +11,7 @@ from ._errors import CoordError, OutcomeUnknownError, unreachable
 from ._grant import Held, Item
 from ._grantlease import GrantLease, H
 from ._lease import ENDED
-from ._scope import Backoff, Scope
+from ._scope import Backoff, Scope, end_if_interrupted
 from ._transport import PATIENCE, Request, Transport
 from ._values import Json, url
 
@@ -165,11 +165,11 @@ class Holder(Scope, Generic[H]):
         held._loss.happen("closed", "its job has ended")
 
     def release(self, end: float = math.inf) -> None:
-        """Closes the lease. After `end`, that goes on in the background."""
+        """Closes the lease. After `end`, or soon after an interruption, that goes on alone."""
         if not self._leased or self.inherited():
             return
 
         self.lease.wanted = self._leased = False
         self._earlier = [old for old in self._earlier if not old.released][-8:] + [self.lease]
         self.lease.end()
-        self.lease.join(end)
+        self.lease.join(min(end, end_if_interrupted()))

@@ -14,7 +14,9 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TypeVar
 
-from ._errors import CoordError, log
+from ._errors import CoordError, from_signal_handler, log
+
+RELEASE_WAIT = 1.0  # seconds for which a cancelled call waits; its lease then closes alone
 
 _Self = TypeVar("_Self", bound="Closing")
 _S = TypeVar("_S", bound="Scope")
@@ -81,7 +83,18 @@ class Scope:
     def close(self) -> None:
         if not self.inherited():
             self.cancel()
-            self.join()
+            self.join(end_if_interrupted())
+
+
+def end_if_interrupted() -> float:
+    """Returns when to stop waiting for a release, given the exception that is under way."""
+    error = sys.exc_info()[1]
+    if error is None:
+        return math.inf
+
+    from_outside = not isinstance(error, (Exception, SystemExit, GeneratorExit))
+    interrupted = from_outside or from_signal_handler(error)
+    return time.monotonic() + RELEASE_WAIT if interrupted else math.inf
 
 
 def start_thread(name: str, run: Callable[[], None]) -> threading.Thread | None:

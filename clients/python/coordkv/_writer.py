@@ -15,6 +15,7 @@ from typing import Any
 
 from ._errors import CoordError, unreachable
 from ._lease import Lease
+from ._scope import Scope
 from ._transport import Request, Transport
 
 LEASE_SECONDS = 60
@@ -28,9 +29,9 @@ DATA_ROUTE = re.compile(r"/v1/(nodes|txn|counters|config|queues/[^/?]+/(items|fa
 class KeyLease(Lease):
     """It needs no keep-alives, because its ttl outlasts the last retry of its last write."""
 
-    def __init__(self, transport: Transport, end: float) -> None:
-        opened = time.monotonic()
-        super().__init__(transport, transport.root, LEASE_SECONDS + 6 * transport.timeout, end)
+    def __init__(self, transport: Transport, caller: Scope, end: float) -> None:
+        opened, ttl = time.monotonic(), LEASE_SECONDS + 6 * transport.timeout
+        super().__init__(transport, transport.root, ttl, end, caller)
         self._until = opened + min(LEASE_SECONDS, self.ttl / 2)
         self._keys = self._writing = 0
         self.start(self._tend)
@@ -64,14 +65,17 @@ class Writer:
         self._lease: KeyLease | None = None
         self._no_lease_until = 0.0
 
-    def write(self, request: Request, end: float, *, again: bool = True) -> Any:
-        self._transport.root.check()
-        lease = None if _needs_own_session(request) else self._enter(end)
+    def write(
+        self, caller: Scope, attempts: Scope, request: Request, end: float, *, again: bool = True
+    ) -> Any:
+        """Once the write has begun, only `attempts` ends it: a close would hide its outcome."""
+        caller.check()
+        lease = None if _needs_own_session(request) else self._enter(caller, end)
         try:
             headers = {**request.headers, **(lease.headers if lease else {})}
             headers["idempotency-key"] = uuid.uuid4().hex
             keyed = replace(request, headers=headers)
-            return self._transport.call(self._transport.lasting, keyed, end)
+            return self._transport.call(attempts, keyed, end)
         except CoordError as error:
             # No attempt is in doubt here. In a replaced cluster, the lease's secret is wrong.
             ended = error.code in ("session_expired", "no_session", "unauthenticated")
@@ -82,24 +86,25 @@ class Writer:
             if lease:
                 lease.leave()
 
-        return self.write(request, time.monotonic() + self._transport.timeout, again=False)
+        end = time.monotonic() + self._transport.timeout
+        return self.write(caller, attempts, request, end, again=False)
 
-    def _enter(self, end: float) -> KeyLease | None:
+    def _enter(self, caller: Scope, end: float) -> KeyLease | None:
         with self._mutex:
             while not (self._lease and self._lease.enter()):
                 if time.monotonic() < self._no_lease_until:
                     return None
                 if time.monotonic() >= end:
                     raise unreachable("not sent, because earlier calls got no response")
-                self._open(end)
+                self._open(caller, end)
             return self._lease
 
-    def _open(self, end: float) -> None:
+    def _open(self, caller: Scope, end: float) -> None:
         transport, status = self._transport, Request("GET", "/v1/cluster")
         try:
             known = self._lease is not None
-            if known or transport.call(transport.root, status, end)["state_level"] >= LEASE_VERSION:
-                self._lease = KeyLease(transport, end)
+            if known or transport.call(caller, status, end)["state_level"] >= LEASE_VERSION:
+                self._lease = KeyLease(transport, caller, end)
                 return
         except CoordError as error:
             # A caller may be allowed to write, but not to read the status or open another lease.

@@ -28,7 +28,7 @@ from ._config import OnChange
 from ._errors import CoordError
 from ._grant import Grant, Held, Item, Run
 from ._process import PerProcess
-from ._scope import Closing
+from ._scope import RELEASE_WAIT, Closing, Scope
 from ._values import Event, Instance, Json, Leader, Node
 
 __all__ = ["Client", "Config", "Registration", "Watch"]
@@ -252,6 +252,7 @@ class Client(_Closing):
         client, scope = self._client._cancellable()
         scope.check()
         client._queued_at = time.monotonic()
+        attempts = client._attempts = Scope()
 
         future = None
         if not waits:  # pools close when the main thread ends, but a loop in another may go on
@@ -266,6 +267,7 @@ class Client(_Closing):
             return await asyncio.wrap_future(future or in_thread(lambda: call(client)))
         except asyncio.CancelledError:
             scope.cancel()  # also ends a watch or registration that nobody will get
+            attempts.cancel()  # a retry could overwrite what the program writes next
             raise
 
     async def _open(self, call: Callable[[_client.Client], _T], wrap: Callable[[_T], _C]) -> _C:
@@ -282,6 +284,11 @@ class Client(_Closing):
 
 class Registration(_Closing):
     """An instance that is kept registered until it, or its client, is closed."""
+
+    async def __aexit__(self, *error: object) -> None:
+        limit = RELEASE_WAIT if error[0] is asyncio.CancelledError else None
+        closing = asyncio.wrap_future(in_thread(self._blocking.close))
+        await asyncio.wait([closing], timeout=limit)
 
 
 class Config(_Closing):
@@ -351,8 +358,8 @@ class _Opening(Coroutine[Any, Any, _C]):
         self._opened = await self
         return self._opened
 
-    async def __aexit__(self, *_: object) -> None:
-        await self._opened.close()
+    async def __aexit__(self, *error: object) -> None:
+        await self._opened.__aexit__(*error)
 
 
 class _Lock:

@@ -1,11 +1,13 @@
 import asyncio
 import inspect
+import threading
 import unittest
 from concurrent import futures
 from contextlib import suppress
 from unittest import mock
 
 import coordkv
+from coordkv._process import PerProcess
 
 from .fake import FakeCluster
 
@@ -167,3 +169,40 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
         with self.assertRaises(SystemExit):
             await self.aio.work("q", mock.AsyncMock(side_effect=SystemExit(0)))
         self.assertEqual((self.requests("/item"), self.leases), ([], set()))
+
+    async def test_write_that_is_cancelled_while_it_waits_for_its_lease_sends_nothing(self):
+        def cancel_in_thread():
+            asyncio.run_coroutine_threadsafe(cancel(), loop).result()
+            yield None
+
+        async def cancel():
+            writing.cancel()
+            await asyncio.wait([writing])
+
+        loop = asyncio.get_running_loop()
+        for step in ["/v1/cluster", "/v1/leases"]:
+            self.failures = {step: cancel_in_thread()}
+            self.aio._pool = PerProcess(lambda _: futures.ThreadPoolExecutor(1))
+            writing = asyncio.create_task(self.aio.set("/a", ""))
+            await asyncio.wait([writing])
+            await asyncio.to_thread(self.aio._pool.get().shutdown)
+            self.assertEqual(self.sent[-1][1].target, step)
+
+    async def test_cancelled_registration_ends_in_the_background(self):
+        async def serve():
+            async with self.aio.register("web", id="a", address="h", port=1):
+                await self.wait_and_clean_up()
+
+        reachable = threading.Event()
+        self.addCleanup(reachable.set)
+        self.failures["/v1/leases/"] = iter(lambda: not reachable.wait(), None)
+        self.aio._client._where()[0].timeout = 3600
+        self.patch(mock.patch("coordkv.aio.RELEASE_WAIT", 0))
+
+        task = asyncio.create_task(serve())
+        await self.working.wait()
+        task.cancel()
+        await asyncio.wait([task])
+        reachable.set()
+        await self.aio.close()
+        self.assertEqual(self.leases, set())

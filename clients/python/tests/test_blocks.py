@@ -175,6 +175,23 @@ class BlocksTest(FakeCluster):
             self.assertRaises(SystemExit, self.client.work, "q", job)
             self.assertEqual(bool(self.requests("/item/release")), keeps, handler)
 
+    def test_error_of_a_signal_handler_does_not_wait_for_the_release(self):
+        def handler(*_):
+            raise TimeoutError
+
+        reachable = threading.Event()
+        self.failures["/v1/leases/"] = iter(lambda: not reachable.wait(), None)
+        self.client._where()[0].timeout = 3600
+        self.patch(mock.patch("coordkv._scope.RELEASE_WAIT", 0))
+        self.addCleanup(signal.signal, signal.SIGTERM, signal.signal(signal.SIGTERM, handler))
+
+        with self.assertRaises(TimeoutError), self.client.lock("l"):
+            with self.client.register("web", id="a", address="h", port=1):
+                signal.raise_signal(signal.SIGTERM)
+        reachable.set()
+        self.client.close()
+        self.assertEqual(self.leases, set())
+
     def test_interrupted_acknowledgement_is_sent_by_the_lease(self):
         self.failures["/item/ack"] = iter([SystemExit(0)])
         self.assertRaises(SystemExit, self.client.work, "q", lambda item: None)
