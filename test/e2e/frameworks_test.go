@@ -43,6 +43,7 @@ func TestFrameworks(t *testing.T) {
 		{"python-once", "python3 once.py", playOnce},
 		{"node-once", "node once.mjs", playOnce},
 		{"asyncio-first", "python3 async_first.py", playTwice},
+		{"asyncio-thread", "python3 async_thread.py", playTwice},
 		{"asyncio-service", "python3 async_service.py", playMailer},
 	} {
 		t.Run(each.name, func(t *testing.T) {

@@ -8,10 +8,10 @@ import math
 import threading
 import time
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent import futures
 from contextlib import suppress
-from contextvars import ContextVar
+from contextvars import ContextVar, copy_context
 from typing import Any, Generic, TypeVar
 
 from ._client import Client
@@ -32,15 +32,17 @@ def in_thread(function: Callable[[], T]) -> futures.Future[T]:
     """Gives a wait its own thread. In a pool, waiters would keep out the holder's calls."""
     future: futures.Future[T] = futures.Future()
     future.set_running_or_notify_cancel()
-
-    def run() -> None:
-        try:
-            future.set_result(function())
-        except BaseException as error:
-            future.set_exception(error)
-
-    threading.Thread(target=run, name="coordkv wait", daemon=True).start()
+    thread = threading.Thread(target=_settle, args=[future, function], name="coordkv wait")
+    thread.daemon = True
+    thread.start()
     return future
+
+
+def _settle(future: futures.Future[T], function: Callable[[], T]) -> None:
+    try:
+        future.set_result(function())
+    except BaseException as error:
+        future.set_exception(error)
 
 
 async def call_to_its_end(function: Callable[[T], object], argument: T) -> None:
@@ -56,6 +58,36 @@ async def _outlast(future: futures.Future[T]) -> T:
     """This never cancels the future, which could then be done before its work has stopped."""
     await _Until(asyncio.wrap_future(future), lambda: None)
     return future.result()
+
+
+async def run_to_its_end(function: Callable[[], T], arguments: Sequence[object]) -> T:
+    """Runs a function in the loop's pool. A cancellation waits for it, unless it hasn't begun."""
+    context, blocks = copy_context(), Block._entered.get()
+    begun: futures.Future[None] = futures.Future()  # decides between the start and a cancellation
+    outcome: futures.Future[T] = futures.Future()
+
+    def run() -> None:
+        if begun.set_running_or_notify_cancel():
+            _settle(outcome, lambda: context.run(function))
+
+    def stop() -> None:
+        if begun.cancel():
+            running.cancel()
+            return
+        for block in blocks:
+            if any(block.held is argument for argument in arguments):
+                block.stop_thread()
+
+    running = asyncio.get_running_loop().run_in_executor(None, run)
+    try:
+        await _Until(running, stop)
+    except asyncio.CancelledError:
+        if outcome.done():
+            _log_unseen(outcome.exception(), None)
+        raise
+
+    running.result()
+    return outcome.result()
 
 
 class _Until(asyncio.Future[None]):
@@ -131,6 +163,15 @@ class Block:
         first._cancels += self._task.cancel()
         for block in blocks[blocks.index(first) :]:
             block.told = True
+
+    def stop_thread(self) -> None:
+        """Signals a lock whose thread is being cancelled, or that might run for ever.
+
+        Other recipes signal by themselves. And a timeout in a job must cost an attempt.
+        """
+        if self._task and not self.owns_task and not self.held.lost:
+            self.told = True
+            self.held._loss.happen("closed", "its call of to_thread was cancelled")
 
     def _plan_insisting(self) -> None:
         lease, loop = self.held._scope, asyncio.get_running_loop()

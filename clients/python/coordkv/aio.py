@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from . import _client, _config, _watch
 from ._blocks import Blocks
-from ._bridge import Recipe, call_to_its_end, in_thread
+from ._bridge import Recipe, call_to_its_end, in_thread, run_to_its_end
 from ._client import UNGUARDED
 from ._config import OnChange
 from ._errors import CoordError
@@ -31,12 +31,25 @@ from ._process import PerProcess
 from ._scope import RELEASE_WAIT, Closing, Scope
 from ._values import Event, Instance, Json, Leader, Node
 
-__all__ = ["Client", "Config", "Registration", "Watch"]
+__all__ = ["Client", "Config", "Registration", "Watch", "to_thread"]
+
+if TYPE_CHECKING:
+    from typing_extensions import ParamSpec  # Python 3.9 has none
+
+    _P = ParamSpec("_P")
 
 _T = TypeVar("_T")
 _C = TypeVar("_C", bound="_Closing")
 
 _CALLS = 32  # at once, so that one `gather` can't use up the member's connections
+
+
+async def to_thread(function: Callable[_P, _T], /, *args: _P.args, **kwargs: _P.kwargs) -> _T:
+    """Like asyncio.to_thread, but a cancellation waits for the function, which so keeps its grant.
+
+    Pass the grant as an argument, and check it before each step: a cancellation sets its `lost`.
+    """
+    return await run_to_its_end(lambda: function(*args, **kwargs), [*args, *kwargs.values()])
 
 
 class _Closing:

@@ -1,5 +1,7 @@
 import asyncio
+import contextvars
 import inspect
+import itertools
 import threading
 import unittest
 from concurrent import futures
@@ -206,3 +208,73 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
         reachable.set()
         await self.aio.close()
         self.assertEqual(self.leases, set())
+
+    async def test_to_thread_passes_arguments_context_and_errors(self):
+        variable = contextvars.ContextVar("variable")
+        variable.set("ff")
+        self.assertEqual(await coordkv.aio.to_thread(lambda: variable.get()), "ff")
+        self.assertEqual(await coordkv.aio.to_thread(int, "ff", base=16), 255)
+        with self.assertRaises(ValueError):
+            await coordkv.aio.to_thread(int, "ff")
+
+    async def test_thread_keeps_its_grant_until_it_has_stopped(self):
+        def step(grant):
+            loop.call_soon_threadsafe(self.working.set)
+            grant.lost.wait()
+            asyncio.run_coroutine_threadsafe(look(), loop).result()
+            grant.check()
+
+        async def look():
+            for _ in range(20):
+                await asyncio.to_thread(int)
+            seen.append((task.done(), len(self.leases)))
+
+        async def block(grant):
+            await coordkv.aio.to_thread(step, grant)
+
+        async def lock(client):
+            async with client.lock("l") as grant:
+                await block(grant)
+
+        loop = asyncio.get_running_loop()
+        recipes = {
+            "lock": lock,
+            "elect": lambda client: client.elect("e", block),
+            "once": lambda client: client.once("j", block, every=1),
+            "work": lambda client: client.work("q", block),
+        }
+        for name, closes in itertools.product(recipes, [False, True]):
+            seen = []
+            self.working.clear()
+            async with coordkv.aio.Client("a", grace=60) as client:
+                task = asyncio.create_task(recipes[name](client))
+                await self.working.wait()
+                if not closes:
+                    task.cancel()
+                    await asyncio.wait([task])
+
+            await asyncio.gather(task, return_exceptions=True)
+            got = (seen, task.cancelled(), self.leases)
+            self.assertEqual(got, ([(False, 1)], not closes, set()), (name, closes))
+
+    async def test_cancelled_to_thread_skips_a_waiting_function_and_logs_a_failed_one(self):
+        def fail():
+            loop.call_soon_threadsafe(self.working.set)
+            proceed.wait()
+            raise ValueError("the step has failed")
+
+        loop, proceed, skipped = asyncio.get_running_loop(), threading.Event(), mock.Mock()
+        loop.set_default_executor(futures.ThreadPoolExecutor(1))
+        running, waiting = [asyncio.create_task(coordkv.aio.to_thread(f)) for f in (fail, skipped)]
+        await self.working.wait()
+
+        with self.assertLogs("coordkv") as logs:
+            running.cancel()
+            waiting.cancel()
+            await asyncio.wait([waiting])
+            proceed.set()
+            await asyncio.wait([running])
+        await asyncio.to_thread(int)
+        got = (running.cancelled(), waiting.cancelled(), skipped.called)
+        self.assertEqual(got, (True, True, False))
+        self.assertIn("the step has failed", logs.output[0])
