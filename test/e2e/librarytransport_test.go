@@ -37,6 +37,14 @@ func libraryTokenFile(s *stage) {
 	locking := c.begin("lock", s.name, aBlock)
 	grant := locking.granted()
 
+	// No other token cures a wrong secret, so the client doesn't wait for one.
+	lease := c.do("request", "POST", "/v1/leases", named{"body": "{}"}).text("id")
+	secret := dict{"coord-session-secret": "wrong"}
+	c.try("request", "DELETE", "/v1/leases/"+lease, named{"headers": secret}).fails("unauthenticated")
+	if warnings := c.driver.log.String(); strings.Contains(warnings, "waiting for a new one") {
+		s.t.Errorf("after a wrong secret, the client warns %q; want no wait", warnings)
+	}
+
 	s.save(file, "") // as while a program rewrites it
 	c.do("get", s.dir)
 

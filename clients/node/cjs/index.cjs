@@ -850,6 +850,7 @@ var LARGE_BODY = 1e6;
 var MEMBER_HEADER = "coord-max-state-version";
 var FINAL_PAGES = [400, 401, 403, 413, 414, 431];
 var CUT_OFF = ["no_leader", "no_quorum", "starting", "draining"];
+var WRONG_SECRET = "the secret of session ";
 var REFRESH_EVERY = 6e4;
 var FIRST_REFRESH = 500;
 var Transport = class {
@@ -927,7 +928,8 @@ var Transport = class {
       if (error.code === "unauthenticated" && !authorization) {
         error.hint = "Set COORD_TOKEN or COORD_TOKEN_FILE.";
       }
-      if (error.code === "unauthenticated" && !request.headers?.authorization) {
+      const curable = !request.headers?.authorization && !error.message.includes(WRONG_SECRET);
+      if (error.code === "unauthenticated" && curable) {
         if (this.settings.awaitsToken(request.renews)) temporary.add(error);
       }
       if (request.renews && !fromMember(error)) temporary.add(error);

@@ -13,6 +13,7 @@ const LARGE_BODY = 1_000_000; // bytes whose upload may take the whole timeout
 const MEMBER_HEADER = "coord-max-state-version"; // tells raw data from the page of another server
 const FINAL_PAGES = [400, 401, 403, 413, 414, 431]; // a proxy's others may mean it has no member
 const CUT_OFF = ["no_leader", "no_quorum", "starting", "draining"]; // another member may serve
+const WRONG_SECRET = "the secret of session "; // in a 401 that no other token cures
 const REFRESH_EVERY = 60_000; // between lookups of all names
 const FIRST_REFRESH = 500; // a short script needs no other address, and a lookup delays its exit
 
@@ -108,7 +109,8 @@ export class Transport {
       if (error.code === "unauthenticated" && !authorization) {
         error.hint = "Set COORD_TOKEN or COORD_TOKEN_FILE.";
       }
-      if (error.code === "unauthenticated" && !request.headers?.authorization) {
+      const curable = !request.headers?.authorization && !error.message.includes(WRONG_SECRET);
+      if (error.code === "unauthenticated" && curable) {
         if (this.settings.awaitsToken(request.renews)) temporary.add(error);
       }
       // A proxy's page says nothing of a grant.

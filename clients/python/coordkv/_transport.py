@@ -23,6 +23,7 @@ LARGE_BODY = 1_000_000  # bytes whose upload may take the whole timeout
 MEMBER_HEADER = "coord-max-state-version"  # tells raw data from the page of another server
 FINAL_PAGES = (400, 401, 403, 413, 414, 431)  # a proxy's others may mean it has no member
 CUT_OFF = ("no_leader", "no_quorum", "starting", "draining")  # another member may serve
+WRONG_SECRET = "the secret of session "  # in a 401 that no other token cures
 REFRESH_EVERY = 60  # seconds between lookups of all names
 FIRST_REFRESH = 0.5  # seconds; a short script needs no other member's address
 FRAGILE_PATH = re.compile(r"%|//|/\.")
@@ -104,7 +105,8 @@ class Transport:
                 return self.send(scope, request, patience, member)
             if error.code == "unauthenticated" and not authorization:
                 error.hint = "Set COORD_TOKEN or COORD_TOKEN_FILE."
-            if error.code == "unauthenticated" and "authorization" not in request.headers:
+            curable = "authorization" not in request.headers and WRONG_SECRET not in error._summary
+            if error.code == "unauthenticated" and curable:
                 error._temporary = self._settings.awaits_token(request.renews)
             if request.renews and not error._from_member:  # a proxy's page says nothing of a grant
                 error._temporary = True
