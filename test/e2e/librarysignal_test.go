@@ -116,7 +116,7 @@ func libraryAbortInOutage(s *stage) {
 // libraryAbortWrite cancels a write in an outage. In Node, the signal of its fence's call does that.
 func libraryAbortWrite(s *stage) {
 	relay := s.startRelay(s.members[0], passAll)
-	c := s.client(named{"grace": 0}, relay.only())
+	c := s.client(named{"grace": 0, "timeout": forever}, relay.only())
 	controller := c.do("AbortController")
 	options := named{"signal": controller}
 	if s.language.name == "node" {
