@@ -23,9 +23,10 @@ func (c *Client) Conn() recipe.Conn { return conn{c.tree} }
 type conn struct{ t tree }
 
 var (
-	_ recipe.Awaiter = conn{}
-	_ recipe.Endurer = conn{}
-	_ recipe.Keyer   = conn{}
+	_ recipe.Awaiter   = conn{}
+	_ recipe.Endurer   = conn{}
+	_ recipe.Keyer     = conn{}
+	_ recipe.Forfeiter = conn{}
 )
 
 func (c conn) Session() op.SessionID {

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/op"
 )
 
 // farewellTime is how long Close waits for the end of a session that the client had given up. Such a session has often
@@ -19,6 +21,34 @@ const farewellTime = 2 * time.Second
 func (e *engine) gaveUp() bool {
 	why, ok := errors.AsType[*Error](context.Cause(e.life))
 	return ok && ends(why) && why.Outcome == Unknown
+}
+
+// Forfeit implements recipe.Forfeiter.
+func (c conn) Forfeit() {
+	e := c.t.e
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.forfeited, e.p.forfeited = true, e.session
+}
+
+// byeFrame returns the request that closes a session. If lost isn't 0, it kills that session instead.
+// As an expiry would, that begins the delays of its locks, but its other locks are free sooner.
+func byeFrame(id uint64, lost op.SessionID) frame.Frame {
+	if lost == 0 {
+		return &frame.Bye{ID: id}
+	}
+	return &frame.Write{ID: id, Op: &op.CloseSession{Session: lost, Killed: true}}
+}
+
+// lostSession returns the argument of byeFrame for an engine that has ended. A holder that has
+// lost contact may have requests to other systems under way, which its lock's delay is to outlast.
+func (e *engine) lostSession() op.SessionID {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.forfeited || (e.gaveUp() && background.WorkOf(e.life).HasDelays()) {
+		return e.session
+	}
+	return 0
 }
 
 // farewell ends the session of an engine that has ended. It tries until a member has answered, or ctx ends.
@@ -59,7 +89,7 @@ func (e *engine) sayBye(ctx context.Context, t target) error {
 	if _, err := e.welcome(l); err != nil {
 		return err
 	}
-	if err := l.write(frame.Append(nil, &frame.Bye{ID: hello.ID + 1}), helloTime); err != nil {
+	if err := l.write(frame.Append(nil, byeFrame(hello.ID+1, e.lostSession())), helloTime); err != nil {
 		return err
 	}
 	message, err := l.read()

@@ -37,7 +37,8 @@ type pipeline struct {
 	bye   *call            // ends the session, after all other requests are answered; none is added after it
 	calls map[uint64]*call // all requests sent on this connection and not answered, by ID
 
-	drained func() // while it is set, it is called in place of sending bye
+	drained   func()       // while it is set, it is called in place of sending bye
+	forfeited op.SessionID // for byeFrame
 
 	subs    map[uint64]*subscription // active or requested on this connection, by ID
 	waiting []*subscription          // to be requested
@@ -224,13 +225,18 @@ func (p *pipeline) take(b []byte, bytes int) []byte {
 		}
 		p.bye.id = p.id()
 		p.calls[p.bye.id] = p.bye
-		b = frame.Append(b, &frame.Bye{ID: p.bye.id})
+		b = frame.Append(b, byeFrame(p.bye.id, p.forfeited))
 	}
 	return b
 }
 
 func (p *pipeline) sendOrdered(b []byte, c *call) []byte {
 	fresh := c.seq == 0
+	if fresh && c.isUnwanted() { // it has had no effect, so there is nothing to undo either
+		c.finish(answer{err: interrupt("", false, context.Cause(c.wanted), nil)})
+		p.ordered = slices.Delete(p.ordered, p.sent, p.sent+1)
+		return b
+	}
 	if fresh {
 		c.seq = p.next
 	}

@@ -49,6 +49,11 @@ func storesData(o op.Op) bool {
 	return o.Verb() == op.VerbSet || (ok && x.Kind == op.Persistent && x.Sequence)
 }
 
+// isUnwanted reports whether c is an acquisition whose caller has given up.
+func (c *call) isUnwanted() bool {
+	return c.role == acquiring && c.wanted != nil && c.wanted.Err() != nil
+}
+
 // giveWay applies the roles. During the pause, the requests that aren't in flight have no numbers,
 // and have had no effect.
 func (p *pipeline) giveWay() {
@@ -61,7 +66,7 @@ func (p *pipeline) giveWay() {
 		switch {
 		case c.role != acquiring || c.wanted == nil:
 			return false
-		case c.wanted.Err() != nil:
+		case c.isUnwanted():
 			c.finish(answer{err: interrupt("", false, context.Cause(c.wanted), refusal)})
 		case p.bye != nil:
 			c.finish(answer{err: interrupt("", false, ErrClosed, refusal)})

@@ -329,7 +329,7 @@ type SetTimeout struct {
 // CloseSession closes a session and deletes its ephemeral nodes. With Killed, Lingering ones stay.
 type CloseSession struct {
 	Session SessionID
-	Killed  bool // by another client, or by a server whose client has disconnected
+	Killed  bool // by another client, or because the session's client has lost contact
 }
 
 // Adopt gives an ephemeral node of the caller's session the claim of the request, which may be 0; see [Request.Claim]. The error is

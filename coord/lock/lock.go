@@ -46,7 +46,7 @@ func AtLeast(d time.Duration) Option { return func(s *lock.Spec) { s.AtLeast = d
 
 // Delay sets a lock delay: if the holder's session expires, is taken over, or is ended by another client, an exclusive
 // lock stays closed to others for this time. A program that notices the loss late can use it to stop. Unlocking, or
-// closing the session, causes no delay.
+// closing the session, causes no delay, unless the client has already given the session up for lack of contact.
 //
 // The delay doesn't apply to a client with the same Owner. It gets the lock at once, ahead of all waiters, so that a
 // restarted program can continue. Use an Owner that stays the same after a restart, and that only one program uses at a
@@ -162,6 +162,9 @@ func (m *Mutex) held(g *lock.Grant, scoped bool) (*Held, error) {
 	t := coord.Token{Dir: dir, Zxid: g.Token, Shared: m.spec.Mode == lock.Read, Slots: m.spec.Slots}
 	h := &Held{name: m.spec.Name, token: t, grant: g, hold: hold.Begin(m.s, g.Lost)}
 	background.CountGrant(h.Context())
+	if m.spec.Delay > 0 {
+		background.CountDelay(m.s.Context(), h.Context())
+	}
 	if t.Shared {
 		readers.add(m.reader(scoped), h)
 	}

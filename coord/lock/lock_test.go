@@ -351,6 +351,34 @@ func TestDelayIsForLosses(t *testing.T) {
 	})
 }
 
+// TestDelayAfterLostContact: a holder that has given its session up closes it after the outage. The
+// delay of its lock begins then, and its other lock is free at once.
+func TestDelayAfterLostContact(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx, s := w.Context(), w.Session()
+		delayed := clustertest.Must(lock.New(s, "delayed", lock.Delay(time.Hour)).Lock(ctx))
+		clustertest.Must(lock.New(s, "plain").Lock(ctx))
+
+		w.Cluster.Pause(0)
+		<-delayed.Context().Done()
+		w.Cluster.Resume(0)
+		if err := delayed.Unlock(ctx); !errors.Is(err, coord.ErrSessionExpired) {
+			t.Errorf("Unlock: %v, want the loss", err)
+		}
+		if err := s.Close(ctx); err != nil {
+			t.Fatal(err)
+		}
+
+		_, err := lock.New(w.Session(), "delayed").TryLock(ctx)
+		if held, ok := errors.AsType[*lock.HeldError](err); !ok || held.Info.Delayed == nil {
+			t.Errorf("TryLock of the lock with a delay: %v, want its delay", err)
+		}
+		if _, err := lock.New(w.Session(), "plain").TryLock(ctx); err != nil {
+			t.Errorf("TryLock of the lock without a delay: %v", err)
+		}
+	})
+}
+
 // TestSeveral: clients that acquire the same two locks in different order don't deadlock, and get both locks or none.
 func TestSeveral(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {

@@ -73,6 +73,12 @@ func Wanted(ctx context.Context) context.Context {
 	return wanted
 }
 
+// Forfeiter is a Conn whose session can end as if it had expired.
+type Forfeiter interface {
+	// Forfeit makes the session's close count as a loss, so that the delays of its locks begin.
+	Forfeit()
+}
+
 // Keyer is a Conn that can send idempotency keys.
 type Keyer interface {
 	// DoOnce is like Do, but returns the first result if the key was used before.

@@ -13,6 +13,7 @@ import (
 // needs time to stop before the session ends.
 type Work struct {
 	grants atomic.Int32
+	delays atomic.Int32 // see CountDelay
 
 	mu        sync.Mutex
 	functions int             // that a recipe has called under a grant
@@ -34,6 +35,20 @@ func CountGrant(held context.Context) {
 
 // HasGrants reports whether the program may be working under a grant.
 func (w *Work) HasGrants() bool { return w.grants.Load() > 0 }
+
+// CountDelay counts a lock with a delay until held ends, or for ever if the session ends first.
+func CountDelay(session, held context.Context) {
+	w := WorkOf(held)
+	w.delays.Add(1)
+	context.AfterFunc(held, func() {
+		if session.Err() == nil {
+			w.delays.Add(-1)
+		}
+	})
+}
+
+// HasDelays reports whether the session has, or has ended with, a lock with a delay.
+func (w *Work) HasDelays() bool { return w.delays.Load() > 0 }
 
 // CountFunction counts a function that runs under a grant, until returned is called. After an error,
 // the function must not begin: the session was closed while its grant was on the way.
