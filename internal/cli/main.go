@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"os"
-	"syscall"
+	"slices"
+
+	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/internal/cli/child"
 	"github.com/coord-kv/coord/internal/cli/command"
@@ -14,19 +16,24 @@ import (
 func Main(release, commit string) {
 	command.Release, command.Revision = release, commit
 	child.Init()
-	ctx, stop := command.UntilSignal(context.Background(), os.Interrupt, syscall.SIGTERM)
-	code := Run(ctx, os.Args[1:], command.Stdio{In: os.Stdin, Out: os.Stdout, Err: os.Stderr})
-	stop()
+	ctx, finish := command.UntilSignal()
+	c, code := dispatch(ctx, os.Args[1:], command.Stdio{In: os.Stdin, Out: os.Stdout, Err: os.Stderr})
+	finish(slices.Contains([]string{"coord serve", "coord dev", "coord lab"}, c.CommandPath()))
 	os.Exit(code)
 }
 
 // Run executes one command line and returns its exit code. Tests call it instead of starting a process.
 func Run(ctx context.Context, args []string, io command.Stdio) int {
+	_, code := dispatch(ctx, args, io)
+	return code
+}
+
+func dispatch(ctx context.Context, args []string, io command.Stdio) (_ *cobra.Command, code int) {
 	root := newRoot(io)
 	root.SetArgs(command.SeparateExec(args))
 	c, err := root.ExecuteContextC(command.WithTyped(ctx, args))
 	if err == nil {
-		return command.ExitOK
+		return c, command.ExitOK
 	}
 	var e *command.Error
 	if !errors.As(err, &e) {
@@ -34,5 +41,5 @@ func Run(ctx context.Context, args []string, io command.Stdio) int {
 	}
 	suggestNoun(c, e)
 	e.Print(io.Messages())
-	return e.Code
+	return c, e.Code
 }

@@ -81,6 +81,9 @@ watch --exec) end with the exit code of the program, or with:
   127  the program doesn't exist
   128  plus the number of the signal that ended the program
 
+At a terminal, a command that SIGINT (Ctrl-C) has interrupted cleans up and then dies of that signal, so that its
+script ends too. A shell shows that as 130. serve, dev and lab exit as usual.
+
 serve and dev also end with:
 
   65  the data directory is damaged, or belongs to another member, cluster or version

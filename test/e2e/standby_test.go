@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/coord-kv/coord/internal/protocol/condition"
@@ -37,6 +38,7 @@ func TestStandby(t *testing.T) {
 	check(os.WriteFile(config, []byte("dataDir="+data), 0o600))
 	start := func(args ...string) *exec.Cmd {
 		cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // at a terminal, SIGINT gives no exit code
 		_, err := cmd.StdinPipe()
 		check(err)
 		check(cmd.Start())

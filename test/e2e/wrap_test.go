@@ -36,6 +36,7 @@ func (c *cluster) begin(talking bool, args ...string) *command {
 	r := &command{t: c.t, cmd: exec.Command(binary, longLived(args)...)}
 	r.cmd.Env = append(os.Environ(), "COORD_ENDPOINTS=http://"+c.members[0].http, "COORD_TIMEOUT="+slowest.String(), "XDG_CONFIG_HOME="+c.t.TempDir())
 	r.cmd.Stderr = &r.errs
+	r.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // without the terminal of whoever runs the tests
 	out, err := r.cmd.StdoutPipe()
 	if talking {
 		r.cmd.Stderr = r.cmd.Stdout
@@ -451,6 +452,73 @@ func TestLockDelay(t *testing.T) {
 	other.says(0)
 	if got, err := os.ReadFile(log); string(got) != "one\ntwo\n" {
 		t.Errorf("the order was %q, %v", got, err)
+	}
+}
+
+// TestLockDelayAfterOutage: a command that has stopped its program for lack of contact doesn't skip
+// the delay when the cluster is back, whether the lock is its own or one that its program has taken.
+func TestLockDelayAfterOutage(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	c := startCluster(t, 1)
+	const stopping = "trap 'echo told; exit' TERM; "
+	var holders []*command
+	for _, args := range [][]string{
+		{"lock", "own", "--delay", "1h", "--", "sh", "-c", stopping + holding},
+		{"lock", "plain", "--", "sh", "-c", stopping + binary + " locks acquire taken --delay 1h >/dev/null; " + holding},
+	} {
+		holders = append(holders, c.command(slices.Insert(args, 2, "--ttl", "15s")...))
+		holders[len(holders)-1].line()
+	}
+
+	c.members[0].cmd.Process.Signal(syscall.SIGSTOP)
+	for _, r := range holders {
+		r.line()
+	}
+	c.members[0].cmd.Process.Signal(syscall.SIGCONT)
+	for _, r := range holders {
+		r.says(123, "was lost while sh ran")
+	}
+
+	c.command("lock", "plain", "--", "true").says(0)
+	for _, name := range []string{"own", "taken"} {
+		for text := ""; !strings.Contains(text, `"delayed":{`); {
+			text, _ = c.members[0].must(t, "GET", "/v1/locks/"+name, "", nil)
+			if strings.Contains(text, `"released":"released"`) {
+				t.Fatalf("the lock %s was released without its delay: %s", name, text)
+			}
+		}
+	}
+}
+
+// TestInterruptedInOutage: an interrupted waiter, and a holder after SIGINT, don't wait for the end
+// of an outage. Otherwise this test would take an hour.
+func TestInterruptedInOutage(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	c := startCluster(t, 1)
+	holder := c.command("lock", "nightly", "--ttl", "1h", "--timeout", "1h", "--", "sh", "-c", holding)
+	holder.line()
+	waiter := c.command("lock", "nightly", "--ttl", "1h", "--timeout", "1h", "--", "true")
+	waitFor(t, c, `"position":1`)
+
+	c.members[0].kill()
+	waiter.cmd.Process.Signal(syscall.SIGTERM)
+	holder.cmd.Process.Signal(syscall.SIGINT)
+	waiter.says(143, "gave up waiting")
+	holder.says(130, "could not be given back")
+}
+
+// TestWorkerReportsLoss: a worker warns of a lost item also with -q.
+func TestWorkerReportsLoss(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	c := startCluster(t, 1)
+	c.command("queues", "push", "jobs", "x").says(0)
+	worker := c.talking("queue", "pop", "jobs", "--keep", "-q", "--", "sh", "-c", "echo $COORD_SESSION; exec sleep 1000")
+	c.command("sessions", "kill", worker.line()).says(0)
+	if said := worker.line(); !strings.Contains(said, `of queue "jobs" was lost while sh ran`) {
+		t.Errorf("the worker printed %q", said)
 	}
 }
 

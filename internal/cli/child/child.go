@@ -9,13 +9,14 @@
 //
 // # Guarantees
 //
-//   - The program runs in its own process group, without a shell, with the caller's standard input and outputs. Between
-//     it and this process is a supervisor: a second process of this binary.
+//   - The program runs in its own process group, without a shell, with the caller's open files. Between
+//     it and this process is a supervisor: a second process of this binary. A shell in the group reports its signals.
 //   - After Start, the signals SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2 that this process receives are
 //     sent to the group instead, except for Reload. Signals that were ignored when this process started (nohup) remain
 //     ignored in both.
 //   - When Wait returns, no process of the program is running. Processes that are left when the program exits are sent
-//     SIGTERM, and SIGKILL after the grace period. On Linux, daemons (processes with their own session) are left alone.
+//     SIGTERM, and SIGKILL after the grace period. On Linux, daemons (processes with their own session) are left alone,
+//     unless the program was interrupted.
 //   - All processes that the program has started, on Linux including daemons, end after Stop, at the deadline, and
 //     when this process dies. This works even if this process is suspended or was killed by SIGKILL, at whatever moment.
 //   - Orphans of the program are reaped when they end.
@@ -25,14 +26,16 @@
 //     it; Stop works even then.
 //   - If only standard input is a terminal, as in a pipeline, the program stays in the process group of this process
 //     (on Linux). So it can read, and the whole pipeline, including this process, receives Ctrl-C and Ctrl-Z.
+//   - Any other program is put in the foreground when it first uses the controlling terminal, as for a password.
+//   - If Ctrl-C has reached only the program, this process and its group get SIGINT when the program has ended.
 //
 // # Limitations
 //
 // Processes of another user (sudo, setuid) can't be signalled: Wait stops waiting for them after ten seconds. If the
 // supervisor is killed by SIGKILL, the group is killed, but not processes that have left it: Wait gives them the grace
 // period. If this process is killed at the same time, only the program itself is killed. On other systems than Linux,
-// only processes in the group are found, none if the supervisor and this process are killed together, and the program
-// can't read from the terminal in a pipeline.
+// only processes in the group are found, and none if the supervisor and this process are killed together. There, an
+// interrupt counts even if the program ignores it.
 //
 // # Windows
 //
@@ -47,6 +50,7 @@ import (
 	"io"
 	"io/fs"
 	"os/exec"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -101,7 +105,15 @@ type Result struct {
 	Code   int            // exit code of the program, or 128 plus the number of the signal that has ended it
 	Signal syscall.Signal // signal that has ended the program, or 0
 	Reason error          // the reason given to Stop, or ErrTimeOver; nil if the program wasn't stopped
+	CtrlC  bool           // Ctrl-C has reached only the program, so this process has sent SIGINT to its own group
 }
+
+// running counts the programs to which signals are forwarded.
+var running atomic.Int32
+
+// Running reports whether this process forwards its signals to a program. It is false on Windows,
+// which has no signal that a program could take for anything but an interrupt.
+func Running() bool { return running.Load() > 0 }
 
 // StartCode returns the exit code for an error of Start, as a shell would return it.
 func StartCode(err error) int {

@@ -9,8 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
-	"os/signal"
-	"strconv"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -23,21 +22,20 @@ import (
 type Process struct {
 	supervisor *exec.Cmd
 	control    *os.File
-	terminal   *terminal // nil if the program isn't put in the foreground
 	signals    chan os.Signal
 	done       chan struct{} // closed when no process of the program is left
 	in         *json.Decoder
 	pid        int
 
+	// Only forward changes these after the start.
+	terminal   *terminal // nil without one, and if the program is in this process group
+	foreground bool      // the program has the terminal from its start
+	borrowed   bool      // it has asked for the terminal, and has terminalTurn
+
 	mu     sync.Mutex
 	out    *json.Encoder
 	reason error // argument of Stop
 	last   report
-}
-
-// forwarded has the signals that are forwarded to the program.
-var forwarded = []os.Signal{
-	syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGUSR1, syscall.SIGUSR2,
 }
 
 // Start runs a program. If there is no error, Wait must be called. For the exit code of an error, see StartCode.
@@ -54,48 +52,36 @@ func Start(c Command) (*Process, error) {
 	p := &Process{terminal: terminalOf(c.Stdin, c.Stdout), signals: make(chan os.Signal, 16), done: make(chan struct{})}
 	in, isFile := c.Stdin.(*os.File)
 	together := isFile && p.terminal == nil && keepsOrphans && isTerminal(in)
-	p.receiveSignals(together)
+	p.foreground = p.terminal != nil
+	if !p.foreground && !together {
+		p.terminal = controllingTerminal()
+	}
+
+	running.Add(1)
+	p.receiveSignals()
 	err := p.supervise(&c, together)
 	if err == nil {
 		err = p.startProgram(&plan{
-			Path: program.Path, Args: bytesOf(program.Args), Env: bytesOf(program.Environ()), Terminal: p.terminal != nil, Together: together, Grace: c.Grace,
+			Path: program.Path, Args: bytesOf(program.Args), Env: bytesOf(program.Environ()), Terminal: p.foreground, Together: together, Grace: c.Grace,
 			Until: until, Reserve: c.Reserve, Reload: c.Reload, SecretName: c.SecretName, Secret: c.Secret,
 		})
 	}
 	if err != nil {
-		signal.Stop(p.signals)
+		p.finish() // the foreground is set before exec can fail
 		return nil, err
 	}
 	go p.forward(c.Grace, c.Drain, c.Drained)
 	return p, nil
 }
 
-// receiveSignals starts to receive signals for the program. If the program is in this process group, the terminal sends its
-// signals to both.
-func (p *Process) receiveSignals(together bool) {
-	for _, s := range forwarded {
-		switch {
-		case signal.Ignored(s):
-		case together && (s == syscall.SIGINT || s == syscall.SIGQUIT):
-			signal.Notify(make(chan os.Signal, 1), s)
-		default:
-			signal.Notify(p.signals, s)
-		}
-	}
-	if p.terminal != nil {
-		signal.Notify(p.signals, syscall.SIGCONT)
-	}
-}
-
 // supervise starts the supervisor, in its own process group so that it doesn't receive signals sent to this one. If the
 // program is to stay in this group, the supervisor leaves it after it has started the program.
 func (p *Process) supervise(c *Command, together bool) error {
-	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
+	files := slices.Clone(inherited())
+	pair, err := socketPair()
 	if err != nil {
 		return fmt.Errorf("couldn't make a connection to the supervisor: %w", err)
 	}
-	unix.CloseOnExec(pair[0])
-	unix.CloseOnExec(pair[1])
 	unix.SetNonblock(pair[0], true)
 	ours, theirs := os.NewFile(uintptr(pair[0]), "supervisor"), os.NewFile(uintptr(pair[1]), "control")
 	defer theirs.Close()
@@ -104,7 +90,8 @@ func (p *Process) supervise(c *Command, together bool) error {
 	p.out = json.NewEncoder(ours)
 	p.supervisor = &exec.Cmd{
 		Path: self(), Args: []string{supervisorName, c.Args[0]}, Stdin: c.Stdin, Stdout: c.Stdout, Stderr: c.Stderr,
-		ExtraFiles: []*os.File{theirs}, SysProcAttr: &syscall.SysProcAttr{Setpgid: !together},
+		Env:        append(os.Environ(), fmt.Sprint(controlVariable, "=", 3+len(files))),
+		ExtraFiles: append(files, theirs), SysProcAttr: &syscall.SysProcAttr{Setpgid: !together},
 		WaitDelay: c.Grace + time.Second, // a daemon may keep a pipe open
 	}
 	if err := startOwn(p.supervisor); err != nil {
@@ -113,6 +100,30 @@ func (p *Process) supervise(c *Command, together bool) error {
 	}
 	return nil
 }
+
+// socketPair returns sockets that the supervisor of a parallel program can't inherit.
+func socketPair() (pair [2]int, err error) {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+
+	pair, err = unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
+	if err == nil {
+		unix.CloseOnExec(pair[0])
+		unix.CloseOnExec(pair[1])
+	}
+	return pair, err
+}
+
+// inherited returns the descriptors from 3 on that this process was started with, up to the first
+// gap. The supervisor's connection fills that gap, and higher descriptors are inherited as they are.
+var inherited = sync.OnceValue(func() (files []*os.File) {
+	for fd := uintptr(3); ; fd++ {
+		if flags, err := unix.FcntlInt(fd, unix.F_GETFD, 0); err != nil || flags&unix.FD_CLOEXEC != 0 {
+			return files
+		}
+		files = append(files, os.NewFile(fd, "inherited"))
+	}
+})
 
 // self returns the path of this binary. On Linux, it works even if the file was replaced.
 func self() string {
@@ -154,58 +165,6 @@ func (p *Process) startProgram(plan *plan) error {
 	return &fs.PathError{Op: "fork/exec", Path: plan.Path, Err: r.Errno}
 }
 
-// forward forwards signals until no process of the program is left.
-func (p *Process) forward(grace, drain time.Duration, instead func(*Process)) {
-	defer close(p.done)
-	defer p.terminal.takeBack()
-	defer signal.Stop(p.signals)
-	last := make(chan report, 1)
-	go func() {
-		var r report
-		if err := p.in.Decode(&r); err != nil { // the supervisor was killed, so the kernel kills the program
-			syscall.Kill(-p.pid, syscall.SIGKILL)
-			r.Status = syscall.WaitStatus(syscall.SIGKILL)
-
-			// A nested command's program is only now told to stop, and nothing reports its end.
-			time.Sleep(grace)
-		}
-		last <- r
-	}()
-	var drained <-chan time.Time
-	var told os.Signal
-	endDrain := func(s os.Signal) {
-		drained = nil
-		if instead != nil {
-			instead(p)
-		} else {
-			p.order(order{Signal: s.(syscall.Signal)})
-		}
-	}
-	for {
-		select {
-		case s := <-p.signals:
-			if s == syscall.SIGINT || s == syscall.SIGTERM {
-				if told == nil && drain > 0 {
-					told, drained = s, time.After(drain)
-					continue
-				}
-				if drained != nil {
-					endDrain(s) // the second signal is forwarded instead of the first
-					continue
-				}
-			}
-			if s != syscall.SIGCONT || p.terminal.giveTo(p.pid) {
-				p.order(order{Signal: s.(syscall.Signal)})
-			}
-		case <-drained:
-			endDrain(told)
-		case p.last = <-last:
-			p.leave()
-			return
-		}
-	}
-}
-
 // leave waits until the supervisor has ended and all data of its pipes is copied.
 func (p *Process) leave() {
 	waitOwn(p.supervisor)
@@ -222,19 +181,23 @@ func (p *Process) order(o order) {
 func (p *Process) Signal(s syscall.Signal) { p.order(order{Signal: s}) }
 
 // Unprepared reports whether the program neither catches nor blocks a signal. It is false if the system doesn't show that.
-func (p *Process) Unprepared(s syscall.Signal) (unprepared bool) {
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.pid))
-	for line := range strings.Lines(string(status)) {
-		name, mask, _ := strings.Cut(line, ":")
-		if name != "SigCgt" && name != "SigBlk" {
-			continue
-		}
-		if bits, err := strconv.ParseUint(strings.TrimSpace(mask), 16, 64); err != nil || bits&(1<<(s-1)) != 0 {
-			return false
-		}
-		unprepared = true
-	}
-	return unprepared
+func (p *Process) Unprepared(s syscall.Signal) bool {
+	caught, known := signalMask(p.pid, "SigCgt")
+	blocked, _ := signalMask(p.pid, "SigBlk")
+	return known && !(caught | blocked).has(s)
+}
+
+// signalSet has a bit for each signal.
+type signalSet uint64
+
+func (set signalSet) has(s syscall.Signal) bool { return set&(1<<(s-1)) != 0 }
+
+// signalMask returns a set of signals from the status of a process, if the system shows that.
+func signalMask(pid int, name string) (set signalSet, known bool) {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	_, rest, _ := strings.Cut(string(status), "\n"+name+":")
+	_, err := fmt.Sscanf(rest, "%x", &set)
+	return set, err == nil
 }
 
 // SetDeadline replaces the deadline of the Command.
@@ -268,7 +231,7 @@ func (p *Process) Wait() Result {
 	<-p.done
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r := Result{Code: p.last.Status.ExitStatus()}
+	r := Result{Code: p.last.Status.ExitStatus(), CtrlC: p.last.CtrlC}
 	if p.last.Status.Signaled() {
 		r.Signal = p.last.Status.Signal()
 		r.Code = Signalled + int(r.Signal)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -20,8 +21,9 @@ import (
 // died or is suspended, and becomes the parent of orphans.
 const supervisorName = "coord-supervisor"
 
-// controlFile is the file descriptor of the supervisor's connection to the caller.
-const controlFile = 3
+// controlVariable has the file descriptor of the supervisor's connection to the caller. The number
+// isn't fixed, because the program inherits all descriptors of the caller.
+const controlVariable = "COORD_SUPERVISOR_FD"
 
 // plan is the first message to the supervisor. Its strings are bytes because they may not be UTF-8.
 type plan struct {
@@ -46,14 +48,17 @@ type order struct {
 	Until  time.Duration // for SetDeadline, the time by clock
 }
 
-// report is a message of the supervisor. The first one has the result of starting the program, the second how it has
-// ended.
+// report is a message of the supervisor. The first one has the result of starting the program, the last how it has
+// ended. Those in between have only NeedsTerminal.
 type report struct {
 	Pid     int
 	Errno   syscall.Errno // why the program couldn't be started
 	Problem string        // why it couldn't be started, for problems that aren't the program's
 	Status  syscall.WaitStatus
 	Why     endReason
+	CtrlC   bool // see gotCtrlC
+
+	NeedsTerminal bool // the program's group is suspended, because it has used the terminal from the background
 }
 
 // endReason is the reason why a program has ended.
@@ -70,7 +75,9 @@ const (
 // use this package, including tests.
 func init() {
 	if os.Args[0] == supervisorName {
-		supervise(os.NewFile(controlFile, "control"))
+		fd, _ := strconv.Atoi(os.Getenv(controlVariable))
+		syscall.CloseOnExec(fd)
+		supervise(os.NewFile(uintptr(fd), "control"))
 		os.Exit(0)
 	}
 }
@@ -82,6 +89,12 @@ type supervisor struct {
 	until   time.Duration // when the program must have ended, or 0
 	reserve time.Duration // part of that time between SIGTERM and SIGKILL
 	reload  syscall.Signal
+	out     *json.Encoder
+
+	together bool // see plan
+	witness  witness
+	asked    bool // NeedsTerminal was reported, and the program hasn't been continued since
+	interruption
 
 	why    endReason
 	ends   bool          // the program was told to end, or has ended
@@ -91,7 +104,6 @@ type supervisor struct {
 }
 
 func supervise(control *os.File) {
-	syscall.CloseOnExec(controlFile)
 	in, out := json.NewDecoder(control), json.NewEncoder(control)
 	var p plan
 	if in.Decode(&p) != nil {
@@ -103,7 +115,13 @@ func supervise(control *os.File) {
 			signal.Notify(make(chan os.Signal, 1), s)
 		}
 	}
-	s := &supervisor{grace: p.Grace, until: p.Until, reserve: p.Reserve, reload: p.Reload}
+	if !p.Together {
+		// A shell ignores these in $(...). A program that inherited that couldn't ask for the terminal.
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGTTIN, syscall.SIGTTOU)
+	}
+
+	s := &supervisor{grace: p.Grace, until: p.Until, reserve: p.Reserve, reload: p.Reload, out: out, together: p.Together}
+	defer s.witness.end()
 	r := s.start(&p)
 	out.Encode(&r)
 	if r.Pid == 0 {
@@ -119,7 +137,7 @@ func supervise(control *os.File) {
 	}()
 	go reap(children)
 	s.run(orders, children)
-	out.Encode(report{Pid: s.pid, Status: s.status, Why: s.why})
+	out.Encode(report{Pid: s.pid, Status: s.status, Why: s.why, CtrlC: s.gotCtrlC()})
 }
 
 // start starts the program. It must run on the main thread, because the kernel kills the program when the thread that
@@ -155,6 +173,12 @@ func (s *supervisor) start(p *plan) report {
 		return report{Problem: err.Error()}
 	}
 	s.pid = pid
+
+	group := pid
+	if p.Together {
+		group = 0
+	}
+	s.witness = startWitness(group)
 	return report{Pid: pid}
 }
 
@@ -252,6 +276,11 @@ func (s *supervisor) run(orders <-chan order, children <-chan childState) {
 				return
 			}
 			s.childChanged(c)
+		case sig, ok := <-s.witness.reports:
+			if !ok {
+				s.witness.reports = nil
+			}
+			s.witnessed(sig)
 		case <-timer.C:
 		}
 		timer.Stop()
@@ -265,9 +294,7 @@ func (s *supervisor) handle(o order) {
 			syscall.Kill(s.pid, o.Signal)
 		}
 	case o.Signal != 0:
-		if syscall.Kill(-s.pid, o.Signal) != nil { // the program has no group of its own
-			s.signal(s.left(), o.Signal)
-		}
+		s.forward(o.Signal)
 	case o.Stop:
 		s.end(byOrder, clock()+o.Grace)
 	default:
@@ -286,14 +313,37 @@ func (s *supervisor) deadline() time.Duration {
 // childChanged handles a change of a child's state.
 func (s *supervisor) childChanged(c childState) {
 	switch {
-	case c.pid != s.pid:
+	case c.pid != s.pid && c.pid != s.witness.pid:
 	case c.status.Stopped():
-		if c.status.StopSignal() == syscall.SIGTSTP { // Ctrl-Z, which doesn't suspend the caller if the program has its own group
-			syscall.Kill(-s.pid, syscall.SIGCONT)
-		}
+		s.suspended(c.status.StopSignal())
+	case c.pid == s.witness.pid: // a signal has ended it, perhaps before it had set its traps
+		s.witness.pid = 0
+		s.witnessed(c.status.Signal())
 	default:
+		s.witnessed(s.witness.catchUp()...)
+		s.witness.end()
 		s.exited, s.status = true, c.status
 		s.end(byItself, clock()+s.grace)
+	}
+}
+
+// suspended handles the signal that has suspended the program or its group.
+func (s *supervisor) suspended(sig syscall.Signal) {
+	switch {
+	case s.together, sig == syscall.SIGSTOP: // whoever has suspended it continues it
+	case sig == syscall.SIGTSTP: // Ctrl-Z, which hasn't reached the caller
+		syscall.Kill(-s.pid, syscall.SIGCONT)
+	case !s.asked:
+		s.asked = true
+		s.out.Encode(report{NeedsTerminal: true})
+	}
+}
+
+// send signals the program's group, or its processes if it has no group of its own.
+func (s *supervisor) send(sig syscall.Signal) {
+	s.asked = s.asked && sig != syscall.SIGCONT
+	if syscall.Kill(-s.pid, sig) != nil {
+		s.signal(s.left(), sig)
 	}
 }
 
@@ -317,7 +367,7 @@ func (s *supervisor) signal(left []process, sig syscall.Signal) {
 	for _, p := range left {
 		if p.group == s.pid {
 			group = true
-		} else {
+		} else if p.pid != s.witness.pid { // it must see only what its whole group receives
 			syscall.Kill(p.pid, sig)
 		}
 	}

@@ -29,7 +29,7 @@ func clock() time.Duration {
 	return time.Duration(t.Nano())
 }
 
-// left returns the running processes of the program. If the program has exited by itself, processes with their own
+// left returns the running processes of the program. If the program has come to a normal end, processes with their own
 // session are left out: they are daemons, which are supposed to continue.
 func (s *supervisor) left() []process {
 	all := map[int]status{}
@@ -92,7 +92,7 @@ func (s *supervisor) descendants(all map[int]status) (list []process) {
 		children[p.parent] = append(children[p.parent], pid)
 	}
 
-	withDaemons := !s.ends || s.why != byItself
+	withDaemons := !s.ends || s.why != byItself || s.interrupted()
 	session, _ := unix.Getsid(0) // 0 if its leader is outside this PID namespace
 	for next := children[os.Getpid()]; len(next) > 0; next = next[1:] {
 		pid := next[0]

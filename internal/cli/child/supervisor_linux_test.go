@@ -56,3 +56,43 @@ func TestSupervisorKilled(t *testing.T) {
 		t.Error("Wait has returned while the nested program still runs")
 	}
 }
+
+// A process in its own session survives only a normal end of the program.
+func TestDaemonsAndInterrupts(t *testing.T) {
+	testenv.NeedPrograms(t, "setsid")
+	for _, test := range []struct {
+		name, script string
+		signal       syscall.Signal // sent to the program; 0 for none
+		survives     bool
+	}{
+		{"failure", "exit 1", 0, true},
+		{"crash", "kill -KILL $$", 0, false},
+		{"cleanup by kill 0", "trap 'exit 0' TERM; kill 0; sleep 1000", 0, true},
+		{"own time limit", "trap 'exit 124' TERM; kill 0; sleep 1000", 0, false},
+		{"caught SIGTERM", "trap 'exit 0' TERM", syscall.SIGTERM, false},
+		{"caught SIGQUIT", "trap 'exit 0' QUIT", syscall.SIGQUIT, false},
+		{"ignored SIGHUP", "trap '' HUP", syscall.SIGHUP, true},
+		{"SIGUSR2", "trap 'exit 0' USR2", syscall.SIGUSR2, true},
+	} {
+		// SIGCONT comes after the witness has started. SIGUSR1 ends a program that has ignored the signal.
+		p := run(t, child.Command{Grace: patient}, `trap 'exit 0' USR1; trap 'go=1' CONT
+setsid -f sh -c 'echo $$; exec sleep 1000 >&-'
+until [ "$go" ]; do sleep 0.01; done
+`+test.script+`
+echo ready; while :; do sleep 0.01; done`)
+		daemon := p.pid()
+		p.Signal(syscall.SIGCONT)
+		if test.signal != 0 {
+			p.line()
+			p.Signal(test.signal)
+			p.Signal(syscall.SIGUSR1)
+		}
+
+		p.Wait()
+		if alive := testenv.Alive(daemon); alive != test.survives {
+			t.Errorf("%s: the daemon is alive: %t", test.name, alive)
+		} else if alive {
+			syscall.Kill(daemon, syscall.SIGKILL)
+		}
+	}
+}

@@ -6,13 +6,18 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"sync"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 )
 
-// terminal is a terminal with this process in its foreground. The methods of a nil terminal do nothing.
+// terminal is the controlling terminal of this process.
 type terminal struct{ fd int }
+
+// terminalTurn has an element while a program has the terminal because it has asked for it. The
+// parallel programs of a worker thus prompt one after the other.
+var terminalTurn = make(chan struct{}, 1)
 
 // terminalOf returns the terminal in whose foreground a program with these streams is put. It returns nil if there is
 // none, and in a pipeline, where the other programs need the terminal.
@@ -23,36 +28,45 @@ func terminalOf(in io.Reader, out io.Writer) *terminal {
 		return nil
 	}
 	t := &terminal{int(i.Fd())}
-	if group := unix.Getpgrp(); group == 0 || !t.has(group) { // a group from another PID namespace couldn't take it back
+	if group := unix.Getpgrp(); group == 0 || t.front() != group { // a group from another PID namespace couldn't take it back
 		return nil
 	}
 	return t
 }
+
+// controllingTerminal returns nil if there is none, or if terminalOf would refuse its group.
+var controllingTerminal = sync.OnceValue(func() *terminal {
+	fd, err := unix.Open("/dev/tty", unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	if err != nil || unix.Getpgrp() == 0 {
+		return nil
+	}
+	return &terminal{fd}
+})
 
 func isTerminal(f *os.File) bool {
 	_, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
 	return err == nil
 }
 
-// has reports whether the process group is in the foreground.
-func (t *terminal) has(group int) bool {
-	front, err := unix.IoctlGetInt(t.fd, unix.TIOCGPGRP)
-	return err == nil && front == group
+// front returns the process group in the foreground, or 0 if it is unknown.
+func (t *terminal) front() int {
+	group, _ := unix.IoctlGetInt(t.fd, unix.TIOCGPGRP)
+	return group
 }
 
-// giveTo puts a process group in the foreground, if this process is there.
+// giveTo puts a process group in the foreground if this process is there. It reports whether the
+// group has the foreground now.
 func (t *terminal) giveTo(group int) bool {
-	if t == nil {
-		return true
-	}
-	return t.has(unix.Getpgrp()) && t.put(group) == nil
+	front := t.front()
+	return front == group || (front == unix.Getpgrp() && t.put(group) == nil)
 }
 
-// takeBack puts this process back in the foreground.
-func (t *terminal) takeBack() {
-	if t != nil {
-		t.put(unix.Getpgrp())
-	}
+// takeBack puts this process in the foreground if the program's group is there, or a group that has
+// ended, such as a job of the program. Any other group may be the user's shell, which must keep it.
+func (t *terminal) takeBack(program int) bool {
+	front := t.front()
+	abandoned := front != 0 && (front == program || syscall.Kill(-front, 0) == syscall.ESRCH)
+	return abandoned && t.put(unix.Getpgrp()) == nil
 }
 
 // put sets the process group in the foreground. The kernel suspends a background process that does so, unless it

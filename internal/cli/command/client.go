@@ -284,6 +284,8 @@ type Invocation struct {
 	Client *coord.Client
 	Cmd    *cobra.Command
 	Out    *Printer
+
+	onlyWaits bool // Obtain has got nothing so far
 }
 
 const waitingForCluster = "waiting for the cluster"
@@ -314,7 +316,7 @@ func (g *Globals) AsksForever(f AskFunc) func(*cobra.Command, []string) error {
 		}
 		defer cl.Close()
 		defer g.EndProgress()
-		a := &Invocation{g, cl, c, NewPrinter(g)}
+		a := &Invocation{Globals: g, Client: cl, Cmd: c, Out: NewPrinter(g)}
 		if err := f(c.Context(), a, args); err != nil {
 			a.Out.Flush()
 			if e, ok := errors.AsType[*Error](err); ok {

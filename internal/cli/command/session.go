@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/coord-kv/coord/coord"
@@ -13,6 +14,7 @@ import (
 // InSessions calls work with one new session after the other, until it returns false, and closes each of them. The first
 // session must open within --timeout, and later ones before ctx ends. The error says why no session was opened.
 func (a *Invocation) InSessions(ctx context.Context, name string, ttl time.Duration, work func(*coord.Session) (again bool)) error {
+	LeaveAtHangup(false)
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	late := time.AfterFunc(time.Second, func() { a.Note("no member has opened a session yet; trying for %s (--timeout)", a.Timeout) })
@@ -38,7 +40,7 @@ func (a *Invocation) InSessions(ctx context.Context, name string, ttl time.Durat
 		if work(s) {
 			return coord.ErrSessionExpired
 		}
-		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
+		limited, cancel := a.parting(ctx)
 		defer cancel()
 		if err := s.Close(limited); err != nil {
 			a.Note("couldn't close the session, which expires within %s: %s", s.TTL(), Reason(err))
@@ -51,6 +53,22 @@ func (a *Invocation) InSessions(ctx context.Context, name string, ttl time.Durat
 		return nil
 	}
 	return err
+}
+
+// parting returns the context for giving up what the command has in the cluster. ctx may have ended.
+//
+// A process can't finish that in the background, so it waits up to --timeout. But a person who has
+// pressed Ctrl-C shouldn't wait for the end of an outage, nor should a command that holds nothing.
+// Each step then gets the half second that the Go client allows after the end of a context.
+func (a *Invocation) parting(ctx context.Context) (context.Context, context.CancelFunc) {
+	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
+	waits := a.onlyWaits
+	stop := context.AfterFunc(ctx, func() {
+		if sig := interruptOf(ctx); sig == syscall.SIGINT || (sig != 0 && waits) {
+			cancel()
+		}
+	})
+	return limited, func() { stop(); cancel() }
 }
 
 // SessionID returns the session from the flag or the environment. Its secret comes only from the environment, because

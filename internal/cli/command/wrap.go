@@ -10,7 +10,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"os/signal"
 	"runtime"
 	"strings"
 	"syscall"
@@ -22,6 +21,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cli/child"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -41,8 +41,8 @@ run; 124 (or that of -E) if the wait for %[1]s ended without success; 123 if %[1
 // WrapperEnv is the part of the help about how the program runs.
 const WrapperEnv = `
 The program runs without a shell, in its own process group. coord forwards SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1
-and SIGUSR2 to the group. After the program has ended, coord stops the processes that it has left behind, except
-daemons.
+and SIGUSR2 to the group. After the program has ended, coord stops the processes that it has left behind. Daemons
+stay, unless the program was interrupted. Ctrl-C also ends the script that has called coord.
 
 If %[1]s is lost, the program and its children get SIGTERM and, after --grace, SIGKILL. By then, another client may
 already have taken its place. If no member can be reached, or if this command is killed or suspended, the program is
@@ -238,35 +238,6 @@ func OfSession(err error) bool {
 	return ok && e.Code == op.NodeExists && e.Stat != nil && e.Stat.EphemeralOwner != 0
 }
 
-// signalError is the cause if a signal has interrupted the command.
-type signalError struct{ syscall.Signal }
-
-func (s signalError) Error() string { return "interrupted by " + signalName(s.Signal) }
-
-// UntilSignal returns a context that ends with the first of these signals.
-func UntilSignal(ctx context.Context, signals ...os.Signal) (context.Context, func()) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	c := make(chan os.Signal, 1)
-	signal.Notify(c, signals...)
-	go func() {
-		select {
-		case s := <-c:
-			cancel(signalError{s.(syscall.Signal)})
-		case <-ctx.Done():
-		}
-	}()
-	return ctx, func() { signal.Stop(c); cancel(nil) }
-}
-
-// Interrupted returns the error of a command that was interrupted before its program started.
-func Interrupted(ctx context.Context, what string) error {
-	code := child.Signalled + int(syscall.SIGINT)
-	if s, ok := errors.AsType[signalError](context.Cause(ctx)); ok {
-		code = child.Signalled + int(s.Signal)
-	}
-	return &Error{Child: true, Code: code, Err: errors.New(what), Why: context.Cause(ctx).Error()}
-}
-
 // Acquisition says how a command gets something, and what it does with it.
 type Acquisition struct {
 	Get    func(context.Context, *coord.Session) error // may wait; the context ends after --wait
@@ -287,6 +258,7 @@ func (w *WrapFlags) Obtain(ctx context.Context, a *Invocation, c Acquisition) er
 	first := true
 	defer func() { cancel() }()
 	var result error
+	a.onlyWaits = true
 	err := a.InSessions(opening, w.Holder, w.ttl, func(s *coord.Session) (again bool) {
 		if first && w.MaxWait > 0 {
 			waiting, cancel = context.WithTimeout(ctx, w.MaxWait)
@@ -296,6 +268,7 @@ func (w *WrapFlags) Obtain(ctx context.Context, a *Invocation, c Acquisition) er
 		result = c.Get(waiting, s)
 		again = errors.Is(result, coord.ErrSessionExpired)
 		if result == nil {
+			a.onlyWaits = false
 			result = c.Use(s)
 			again = result == errNotStarted
 		} else if !again {
@@ -373,7 +346,7 @@ var errDrained = errors.New("the drain is over")
 // RunProgram runs the program while t is held, releases t, and returns the result. Only Acquisition.Use may call it.
 func (w *WrapFlags) RunProgram(ctx context.Context, a *Invocation, s *coord.Session, t Hold, args []string) error {
 	release := func() error {
-		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
+		limited, cancel := a.parting(ctx)
 		defer cancel()
 		return t.Release(limited)
 	}
@@ -432,6 +405,16 @@ func (w *WrapFlags) RunProgram(ctx context.Context, a *Invocation, s *coord.Sess
 	late = max(late, w.guard(s, t.Ctx, p, reserve))
 	trouble := s.State().Err
 	r := p.Wait()
+	if r.CtrlC {
+		<-ctx.Done() // so that a worker takes this end for an interruption, not for a failure
+	}
+
+	// A release would skip a lock's delay, also of one that the program has taken in this session.
+	if r.Reason == child.ErrTimeOver || errors.Is(r.Reason, coord.ErrSessionExpired) {
+		s.Conn().(recipe.Forfeiter).Forfeit()
+		release = func() error { return nil }
+	}
+
 	switch r.Reason {
 	case child.ErrTimeOver:
 		r.Reason = outOfTouch(late, trouble)
@@ -561,15 +544,3 @@ func (w *WrapFlags) Limited(ctx context.Context, a *Invocation) (context.Context
 	}
 	return ctx, func() {}
 }
-
-// SurviveHangup keeps this process running when its terminal or the reader of its output is closed. Further output is
-// lost. Commands that serve or hold something call it. Others end, as usual in a pipeline.
-//
-// The signals are caught and not ignored, because a program that this process starts would inherit that.
-func SurviveHangup(signals ...os.Signal) {
-	signal.Notify(unread, signals...)
-}
-
-// unread is shared, because it stays registered for ever. A channel from a test on virtual time
-// would crash the process at the next signal.
-var unread = make(chan os.Signal, 1)

@@ -370,6 +370,7 @@ type keptSession struct {
 // openKept opens a session to keep alive.
 func openKept(ctx context.Context, a *command.Invocation, in *spec.OpenSession) (*keptSession, error) {
 	command.SurviveHangup(syscall.SIGPIPE)
+	command.LeaveAtHangup(false)
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	start := time.Now()

@@ -48,15 +48,15 @@ With several locks, both variables have one word for each lock, in the order of 
 short job on several machines whose clocks differ a little, only one of them runs it. Add --try, or the other machines
 wait and then run the job as well.
 
-If this command is killed or cut off, its session expires after --ttl. --delay keeps others from acquiring the lock
+If this command is killed or cut off, it loses the lock within --ttl. --delay keeps others from acquiring the lock
 for that much longer, so that work already started can finish. The delay doesn't apply to a command with the same
 --owner, which gets the lock at once, ahead of all waiters. Give each machine its own --owner, which must be the same
 after a restart.
 
 A lock that programs with Curator or kazoo use too needs their --scheme. Without it, both can hold the lock at once.
 ` + fmt.Sprintf(command.WrapperCodes, "the lock"),
-		Example: `  coord lock nightly -- ./backup.sh --all
-  coord lock nightly --try --at-least 55s -E 0 -- ./backup.sh
+		Example: `  coord lock nightly --ttl 1m -- ./backup.sh --all
+  coord lock nightly --ttl 1m --try --at-least 55s -E 0 -- ./backup.sh
   coord lock db --owner db-1 --delay 30s -- ./primary
   coord lock report --wait 30s --shell -- 'make report | mail -s report boss'
   coord lock /app/locks/db --scheme curator-mutex -- ./migrate.sh

@@ -46,7 +46,7 @@ With curl, use /v1/once. ` + manual.Ref("docs/cron.md") + ` has an example.
 Exit codes: that of the program; 128 plus the number of the signal that ended it; 126 or 127 if the program can't be
 run; 0 (or that of -E) if there is nothing to do; 123 if the run was lost before the program ended; 125 if coord itself
 failed.`,
-		Example: `  coord once backup --every 23h -- ./backup.sh
+		Example: `  coord once backup --every 23h --ttl 1m -- ./backup.sh
   coord get /once/backup/last`,
 		RunE: g.AsksForever(o.run),
 	}

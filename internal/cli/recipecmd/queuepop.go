@@ -120,6 +120,7 @@ func (o *popFlags) work(ctx context.Context, a *command.Invocation, args []strin
 			a.Note("stopping: running programs have %s to finish (--drain); a second signal stops them at once", o.drain)
 		})()
 	}
+	command.LeaveAtHangup(true)
 	slots := algorithm.NewSlots(o.parallel)
 	var failure error
 	last := "" // the reason in the last note
@@ -163,7 +164,9 @@ func (o *popFlags) process(ctx context.Context, a *command.Invocation, s *coord.
 	if _, unstartable := errors.AsType[*command.Error](err); unstartable && !j.ran {
 		return err
 	}
-	if j.failure != "" {
+	if e, ok := errors.AsType[*command.Error](err); ok && j.lost {
+		a.Warn("%v: %s", e.Err, e.Why)
+	} else if j.failure != "" {
 		a.Note("attempt %d of item %s has failed: %s", x.Attempts, x.ID, j.failure)
 	}
 	return j.unsettled
@@ -178,6 +181,7 @@ type job struct {
 	program []string
 
 	ran       bool
+	lost      bool   // the program was stopped, and not for its time limit
 	counts    bool   // the attempt has failed even if this command is draining, for example by the time limit
 	failure   string // the reason of a failed attempt
 	unsettled error  // why the receipt couldn't be ended
@@ -185,8 +189,9 @@ type job struct {
 
 func (j *job) run(ctx context.Context, o *popFlags) error {
 	x, held := j.x, j.x.Context()
+	overdue := fmt.Errorf("not finished within %s", o.jobTimeout)
 	if o.jobTimeout > 0 {
-		limited, cancel := context.WithTimeoutCause(held, o.jobTimeout, fmt.Errorf("not finished within %s", o.jobTimeout))
+		limited, cancel := context.WithTimeoutCause(held, o.jobTimeout, overdue)
 		defer cancel()
 		held = limited
 	}
@@ -199,7 +204,7 @@ func (j *job) run(ctx context.Context, o *popFlags) error {
 			j.ran = true
 			switch {
 			case r.Reason != nil:
-				j.counts = o.drain > 0
+				j.counts, j.lost = o.drain > 0, r.Reason != overdue
 				return j.settle(ctx, fmt.Sprintf("was stopped: %v", r.Reason))
 			case r.Code != 0:
 				return j.settle(ctx, fmt.Sprintf("exited with %d", r.Code))

@@ -1,0 +1,343 @@
+package e2e
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
+	"github.com/coord-kv/coord/test/testenv"
+)
+
+// The table of terminals: the commands in a script at a terminal, beside flock(1).
+
+// terminalRow is a command. NAME stands for a name of the cell's own.
+type terminalRow struct {
+	name    string
+	before  string // arguments of a command that prepares the cell
+	command string
+	session bool   // it has a session while it waits
+	endless bool   // only a signal ends it
+	stopped string // its exit code after a signal, if that isn't 128 plus the signal's number
+}
+
+const patientFlags = " --ttl 2m --grace 2m"
+
+var programRows = []terminalRow{
+	{name: "flock", command: "flock NAME ./job"},
+	{name: "lock", command: "coord lock NAME" + patientFlags + " -- ./job"},
+	{name: "nested", command: "coord lock NAME" + patientFlags + " -- coord elect NAME" + patientFlags + " -- ./job"},
+	{name: "elect", command: "coord elect NAME" + patientFlags + " -- ./job"},
+	{name: "once", command: "coord once NAME" + patientFlags + " -- ./job"},
+	{name: "barrier", command: "coord barrier NAME --count 1" + patientFlags + " -- ./job"},
+	{name: "join", command: "coord groups join NAME" + patientFlags + " -- ./job"},
+	{name: "register", command: "coord services register NAME --port 80" + patientFlags + " -- ./job"},
+	{name: "config", command: "coord config run NAME --grace 2m -- ./job"},
+	{name: "pop", before: "queues push NAME x", command: "coord queues pop NAME" + patientFlags + " -- ./job"},
+	{
+		name: "worker", before: "queues push NAME x", command: "coord queues pop NAME --keep" + patientFlags + " -- ./job",
+		endless: true, stopped: "0",
+	},
+	{name: "watch", before: "create /NAME", command: "coord watch /NAME --since 1 --once --exec ./job"},
+}
+
+var waitingRows = []terminalRow{
+	{name: "flock", command: "flock NAME true"},
+	{name: "lock", before: "locks acquire NAME --ttl 2m", command: "coord lock NAME --ttl 2m -- true", session: true},
+	{name: "elect", command: "coord elect held --ttl 2m -- true", session: true},
+	{name: "barrier", command: "coord barrier NAME --count 2 --ttl 2m -- true", session: true},
+	{name: "pop", command: "coord queues pop NAME --ttl 2m", session: true},
+	{name: "worker", command: "coord queues pop NAME --ttl 2m --keep -- true", session: true, stopped: "0"},
+	{name: "acquire", before: "locks acquire NAME --ttl 2m", command: "coord locks acquire NAME", stopped: "nonzero"},
+	{name: "barriers wait", before: "barriers close NAME", command: "coord barriers wait NAME", stopped: "nonzero"},
+	{name: "latches wait", before: "latches set NAME 1", command: "coord latches wait NAME", stopped: "nonzero"},
+	{name: "watch", command: "coord watch /NAME --once", stopped: "any"},
+}
+
+// terminalEvent is what happens to a running command.
+type terminalEvent struct {
+	name   string
+	signal syscall.Signal // for the command alone
+	keys   string
+	hangUp bool
+	catch  string // the job's exit code after a signal; "" if it dies of it
+	orphan bool   // the script is killed first, and the shell takes its terminal back
+	normal bool   // the job ends by itself
+	next   string // the exit code with which the script goes on; "" if it must end
+}
+
+var terminalEvents = []terminalEvent{
+	{name: "Ctrl-C", keys: "\x03"},
+	{name: "SIGTERM", signal: syscall.SIGTERM, next: "143"},
+	{name: "hang-up", hangUp: true},
+	{name: "SIGINT", signal: syscall.SIGINT, next: "130"},
+	{name: "caught Ctrl-C", keys: "\x03", catch: "0"},
+	{name: "caught hang-up", hangUp: true, catch: "0"},
+	{name: "normal end", normal: true, next: "0"},
+	{name: "script is killed", normal: true, orphan: true},
+}
+
+// terminalStreams has the forms of a line with the command. The last pipeline has cat's exit code.
+var terminalStreams = []struct{ name, line string }{
+	{"terminal", "%s"}, {"file", "%s <job"}, {"pipe", "echo input | %s"}, {"into a pipe", "%s | cat"},
+}
+
+var terminalShells = []string{"bash", "dash"}
+
+var terminalCells atomic.Int32
+
+// prepare returns the command line of a new cell, and the name in it.
+func (r terminalRow) prepare(t *testing.T, c *cluster) (command, name string) {
+	name = fmt.Sprint("cell-", terminalCells.Add(1))
+	if r.name == "flock" {
+		testenv.NeedPrograms(t, "flock")
+		name = filepath.Join(t.TempDir(), name)
+	}
+	if r.before != "" {
+		before := c.command(strings.Fields(strings.ReplaceAll(r.before, "NAME", name))...)
+		before.t = t
+		before.says(0)
+	}
+	return strings.ReplaceAll(r.command, "NAME", name), name
+}
+
+func (e terminalEvent) play(s *terminalScene) {
+	if e.orphan {
+		s.signal("script", syscall.SIGKILL)
+		s.await("prompt")
+	}
+	switch {
+	case e.hangUp:
+		s.keys.Close()
+	case e.signal != 0:
+		s.signal("command", e.signal)
+	case e.normal:
+		io.WriteString(s.end, "\n")
+	default:
+		s.press(e.keys)
+	}
+}
+
+// TestTerminalPrograms plays all cells for flock and coord lock. The other commands share most of
+// its code, so they get each event with two of the streams.
+func TestTerminalPrograms(t *testing.T) {
+	testenv.NeedPrograms(t, "bash", "dash", "setsid", "stty")
+	sample := testenv.Sample(t)
+	t.Parallel()
+	c := startSteadyCluster(t, 1)
+	c.command("create", "/first").says(0) // a watch begins after this
+
+	for r, row := range programRows {
+		for e, event := range terminalEvents {
+			for i, streams := range terminalStreams {
+				for j, shell := range terminalShells {
+					prompt := (r+e+i/2+j)%2 == 0
+					chosen := (r+e+i)%2 == 0 && j == (e/2+i/2)%2
+					if (row.endless && event.normal) || (sample && row.name != "lock") || (!chosen && (sample || r > 1)) {
+						continue
+					}
+
+					t.Run(fmt.Sprintf("%s/%s/%s/%s/prompt=%t", row.name, event.name, streams.name, shell, prompt), func(t *testing.T) {
+						t.Parallel()
+						command, name := row.prepare(t, c)
+						env := []string{"CATCH=" + event.catch, "PROMPT="}
+						if prompt {
+							env[1] += "yes"
+						}
+						s := startTerminalScene(t, c, shell, streams.line, command, env...)
+						if prompt {
+							s.await("asking")
+							s.press("sesame\n")
+							if got := s.await("password"); got != "sesame" {
+								t.Errorf("the job read the password %q", got)
+							}
+						}
+						playProgram(s, c, row, event, name, streams.line)
+					})
+				}
+			}
+		}
+	}
+}
+
+func playProgram(s *terminalScene, c *cluster, row terminalRow, event terminalEvent, name, line string) {
+	t, work := s.t, s.pid("work")
+	_, session, _ := strings.Cut(s.await("job"), " ")
+	held := func() bool {
+		switch {
+		case row.name == "flock":
+			return exec.Command("flock", "-n", name, "true").Run() != nil
+		case session != "":
+			code, _, _ := c.members[0].do(t.Context(), "GET", "/v1/sessions/"+session, "", nil)
+			return code == 200
+		}
+		return testenv.Alive(s.pid("command")) // it has no grant, or gives that up first
+	}
+
+	next := event.next
+	if event.signal == syscall.SIGTERM {
+		next = cmp.Or(row.stopped, next)
+	}
+	if next != "" && strings.HasSuffix(line, "cat") {
+		next = "0"
+	}
+	s.until("both shells read, so that a trap runs at once", func() bool {
+		return testenv.ProcessState(work) == "S" && testenv.ProcessState(s.pid("job")) == "S"
+	})
+	event.play(s)
+
+	if event.normal {
+		s.checkSequel(next, false)
+		if !testenv.Alive(work) {
+			t.Error("a daemon hasn't survived the normal end")
+		}
+	} else {
+		// flock stops nothing, but its lock stays with the work.
+		if row.name != "flock" {
+			s.await("stopping")
+		} else if event.signal != 0 {
+			s.signal("job", syscall.SIGKILL)
+		}
+		if !held() {
+			t.Error("the grant has ended while the work runs")
+		}
+	}
+
+	syscall.Kill(work, syscall.SIGKILL)
+	s.until("the grant has ended", func() bool { return !held() })
+	if !event.normal {
+		s.checkSequel(next, event.hangUp)
+	}
+}
+
+// TestTerminalWaiters: an interrupted command that waits ends its script as flock does, and leaves
+// no session in the way of the next waiter.
+func TestTerminalWaiters(t *testing.T) {
+	testenv.Long(t)
+	testenv.NeedPrograms(t, "bash", "dash")
+	t.Parallel()
+	c := startSteadyCluster(t, 1)
+	c.command("elect", "held", "--", "sh", "-c", "echo held; exec sleep 1000").line()
+	quit := terminalEvent{name: "SIGQUIT", signal: syscall.SIGQUIT, next: "131"}
+
+	for r, row := range waitingRows {
+		for e, event := range append(slices.Clone(terminalEvents[:3]), quit) {
+			for j, shell := range terminalShells {
+				if event == quit && !row.session {
+					continue
+				}
+
+				streams := terminalStreams[(r+e+j)%3]
+				t.Run(fmt.Sprintf("%s/%s/%s/%s", row.name, event.name, streams.name, shell), func(t *testing.T) {
+					t.Parallel()
+					playWaiter(t, c, row, event, shell, streams.line)
+				})
+			}
+		}
+	}
+}
+
+func playWaiter(t *testing.T, c *cluster, row terminalRow, event terminalEvent, shell, line string) {
+	command, name := row.prepare(t, c)
+	if row.name == "flock" {
+		held, err := os.Create(name)
+		if err != nil || syscall.Flock(int(held.Fd()), syscall.LOCK_EX) != nil {
+			t.Fatalf("couldn't lock %s: %v", name, err)
+		}
+		defer held.Close()
+	}
+
+	s := startTerminalScene(t, c, shell, line, command)
+	pid := s.pid("command")
+	s.until("the command waits", func() bool {
+		if row.name == "barrier" {
+			code, _, _ := c.members[0].do(t.Context(), "GET", "/v1/nodes"+recipenode.DoublesDir+"/"+name, "", nil)
+			return code == 200
+		}
+		if row.session {
+			return strings.Contains(s.screen.String(), "waiting for") || strings.Contains(s.screen.String(), "receiving")
+		}
+		files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
+		return slices.ContainsFunc(files, func(file string) bool {
+			target, _ := os.Readlink(file)
+			return target == name || strings.HasPrefix(target, "socket:")
+		})
+	})
+
+	event.play(s)
+	next := event.next
+	if next != "" {
+		next = cmp.Or(row.stopped, next)
+	}
+	if next == "any" || (next == "nonzero" && s.await("next") != "0") {
+		next = s.await("next")
+	}
+	s.checkSequel(next, event.hangUp)
+	if sessions, _ := c.members[0].must(t, "GET", "/v1/sessions", "", nil); strings.Contains(sessions, fmt.Sprintf(":%d-", pid)) {
+		t.Error("the command has left its session")
+	}
+}
+
+// TestTerminalBackgroundPrompt: a prompt in a background job suspends the job, and fg continues it.
+// If no shell is left to do that, the program gets a hang-up, and doesn't keep its lock.
+func TestTerminalBackgroundPrompt(t *testing.T) {
+	testenv.Long(t)
+	testenv.NeedPrograms(t, "bash", "setsid", "stty")
+	t.Parallel()
+	c := startSteadyCluster(t, 1)
+
+	const lock = "coord lock a --ttl 2m --grace 1ms -- ./job"
+	s := startTerminalScene(t, c, "set -m; bash script & : ", "%s <job", lock, "PROMPT=yes")
+	s.until("the script is suspended", func() bool {
+		return testenv.ProcessState(s.pid("script")) == "T" && testenv.ProcessState(s.pid("command")) == "T"
+	})
+	s.press("wait; fg\n") // wait makes the shell notice the suspension
+	s.await("asking")
+	s.press("sesame\n")
+	s.await("job")
+	s.signal("work", syscall.SIGKILL)
+	io.WriteString(s.end, "\n")
+	if code := s.await("next"); code != "0" || s.seen["password"] != "sesame" {
+		t.Errorf("the exit code is %s, and the password %q", code, s.seen["password"])
+	}
+
+	s = startTerminalScene(t, c, "bash", `{ read go <&4; %s; echo "orphan $?" >&3; } & :`, lock, "PROMPT=yes")
+	s.await("prompt")
+	io.WriteString(s.end, "\n")
+	if code := s.await("orphan"); code != "129" {
+		t.Errorf("without a shell, the exit code is %s", code)
+	}
+}
+
+// TestTerminalInteractiveShell: for a shell under a lock, Ctrl-C only clears a line. Its exit code
+// counts, and so do its daemons.
+func TestTerminalInteractiveShell(t *testing.T) {
+	testenv.Long(t)
+	testenv.NeedPrograms(t, "bash", "setsid")
+	t.Parallel()
+	c := startSteadyCluster(t, 1)
+
+	s := startTerminalScene(t, c, "bash", "%s", "coord lock a --ttl 2m -- env PROMPT_COMMAND='echo inner $? >&3' bash --norc --noediting -i")
+	s.await("inner")
+	delete(s.seen, "inner")
+	s.until("the shell reads", func() bool { return strings.Count(s.screen.String(), "bash-") == 2 })
+	s.press("\x03")
+	s.await("inner")
+
+	s.press(`setsid -f sh -c 'echo work $$ >&3; exec sleep 1000' <&- >&- 2>&-` + "\n")
+	work := s.pid("work")
+	defer syscall.Kill(work, syscall.SIGKILL)
+	s.press("exit 7\n")
+	s.checkSequel("7", false)
+	if !testenv.Alive(work) {
+		t.Error("the daemon was stopped")
+	}
+}
