@@ -89,6 +89,92 @@ func libraryGatewayPages(s *stage) {
 	}
 }
 
+// falseSuccess lets the relay respond with 2xx by itself, in both forms. It returns a counter.
+func falseSuccess(r *relay, to func(*http.Request) bool) *atomic.Int64 {
+	pages := new(atomic.Int64)
+	r.refuse(func(request *http.Request) int {
+		if !to(request) {
+			return 0
+		}
+		return []int{jsonPage, http.StatusNoContent}[pages.Add(1)%2]
+	})
+	return pages
+}
+
+// libraryFalseRenewals lets leases expire behind a gateway that reports success.
+func libraryFalseRenewals(s *stage) {
+	relay := s.startRelay(s.members[0], stripHeaders)
+	c := s.client(named{"session_ttl": shortestTTL}, relay.only())
+	c.do("register", s.name, anInstance)
+	var grants []reply
+	for _, verb := range blockVerbs {
+		_, grant := s.hold(c, verb, aBlock, nil)
+		grants = append(grants, grant)
+	}
+
+	falseSuccess(relay, isRenewal)
+	for _, grant := range grants {
+		grant.do("lost")
+	}
+	s.awaitWarning(c.driver, "of service "+s.name+" again")
+	relay.reopen()
+}
+
+// libraryFalseResults ends blocks while a gateway reports success for their results and releases.
+func libraryFalseResults(s *stage) {
+	c, relay := s.relayed(stripHeaders)
+	for _, verb := range blockVerbs {
+		call, grant := s.hold(c, verb, aBlock, nil)
+		pages := falseSuccess(relay, func(r *http.Request) bool {
+			return r.Method == "DELETE" || strings.HasSuffix(r.URL.Path, "/end")
+		})
+		grant.do("end")
+		s.await("the end of "+verb+" is repeated", func() bool {
+			call.pending()
+			return pages.Load() > 2
+		})
+		relay.reopen()
+
+		if verb == "work" {
+			s.awaitList("/v1/queues"+s.dir+"/items", "items", 0)
+		} else {
+			call.next().expect("result")
+		}
+	}
+
+	s.awaitList("/v1/locks"+s.dir, "holders", 0)
+	c.do("leader", s.name).is(nil)
+	c.do("once", s.name, aBlock, hourly).is(false)
+}
+
+// libraryFalseCalls lets a gateway report success for the first two attempts of each call.
+func libraryFalseCalls(s *stage) {
+	c, relay := s.relayed(stripHeaders)
+	c.do("get", s.dir)
+	do := func(verb string, args ...any) reply {
+		var attempts atomic.Int64
+		falseSuccess(relay, func(*http.Request) bool { return attempts.Add(1) <= 2 })
+		return c.do(verb, args...)
+	}
+
+	do("set", s.dir, "x")
+	do("txn", []dict{{"op": "create", "path": s.dir + "/a"}})
+	do("children", s.dir).is([]string{"a"})
+	do("delete", s.dir+"/a").is(true)
+	do("get", s.dir+"/a").is(nil)
+	do("push", s.name, "x")
+	do("request", "GET", "/v1/queues"+s.dir).is(dict{"length": 1})
+	do("request", "POST", "/v1/counters"+s.dir, named{"query": dict{"add": 1}}).is(dict{"value": 1})
+	do("instances", s.name).is([]string{})
+	do("watch", s.dir)
+	do("config", s.name)
+
+	// The page may have replaced a member's response, so a write without a key isn't repeated.
+	relay.refuse(func(*http.Request) int { return jsonPage })
+	c.try("request", "PUT", "/v1/queues"+s.dir).raises("OutcomeUnknownError")
+	relay.reopen()
+}
+
 func libraryLeftOverTerm(s *stage) {
 	c, relay := s.relayed(passAll)
 	campaign := c.begin("elect", s.name, aBlock)

@@ -6,12 +6,14 @@ import (
 	"encoding/json"
 	"io"
 	"log"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 )
 
@@ -45,7 +47,7 @@ func (s *stage) startRelay(p *process, pass func(*http.Response) bool) *relay {
 	serve := http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		if refusal := r.refusal.Load(); refusal != nil {
 			if status := (*refusal)(request); status != 0 {
-				http.Error(w, "a page of the proxy", status)
+				writePage(w, status)
 				return
 			}
 		}
@@ -74,6 +76,18 @@ func (s *stage) startRelay(p *process, pass func(*http.Response) bool) *relay {
 	return r
 }
 
+// jsonPage stands for the status 200 with a JSON object, such as a gateway sends in maintenance.
+const jsonPage = -1
+
+func writePage(w http.ResponseWriter, status int) {
+	if status != jsonPage {
+		http.Error(w, "a page of the proxy", status)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	io.WriteString(w, `{"message":"maintenance","service":"gateway","id":"7","path":"/"}`)
+}
+
 // refuse lets the relay respond by itself. Only requests with the status 0 reach the member.
 func (r *relay) refuse(status func(*http.Request) int) { r.refusal.Store(&status) }
 
@@ -98,6 +112,12 @@ func ignoreAll(r *http.Request) int {
 }
 
 func passAll(*http.Response) bool { return true }
+
+// stripHeaders acts like a proxy that passes on none of coord's own headers.
+func stripHeaders(r *http.Response) bool {
+	maps.DeleteFunc(r.Header, func(name string, _ []string) bool { return strings.HasPrefix(name, "Coord-") })
+	return true
+}
 
 // replaceField changes a field of a successful response for this path. It reports whether the
 // response is fit to pass.

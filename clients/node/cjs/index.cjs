@@ -844,6 +844,37 @@ var Pool = class {
   }
 };
 
+// src/success.js
+var FIELDS = /* @__PURE__ */ new Map([
+  ["barriers", "barrier barriers"],
+  ["cluster", "state_level"],
+  ["config", "app,set app,changes app,versions apps"],
+  ["counters", "counter counters deleted"],
+  ["elections", "election elections"],
+  ["fence", "resource,token"],
+  ["groups", "group groups"],
+  ["latches", "latch latches deleted"],
+  ["leases", "id,ttl id,closed alive,ended leases"],
+  ["locks", "lock locks"],
+  ["nodes", "path,stat path,deleted path,quota path,nodes path,mzxid"],
+  ["once", "once"],
+  ["queues", "queue queues deleted"],
+  ["services", "registered deregistered service,instances services"],
+  ["sessions", "id,ttl id,closed sessions"],
+  ["txn", "zxid,results"],
+  ["watch", "events,next"]
+]);
+var KIND = /^\/v1\/(cluster\/|\w+)/;
+var RECEIVE = /^\/v1\/queues\/[^/?]+\/receive(\?|$)/;
+function isSuccess({ method, target }, status, json) {
+  const groups = FIELDS.get(KIND.exec(target)?.[1] ?? "");
+  if (!groups || ["HEAD", "OPTIONS"].includes(method)) return json !== void 0 || status === 204;
+  if (status === 204) return RECEIVE.test(target);
+  const has = /* @__PURE__ */ __name((field) => json?.[field] !== void 0, "has");
+  return groups.split(" ").some((group) => group.split(",").every(has));
+}
+__name(isSuccess, "isSuccess");
+
 // src/transport.js
 var PATIENCE = 2e3;
 var LARGE_BODY = 1e6;
@@ -914,7 +945,7 @@ var Transport = class {
     try {
       patience = Math.max(patience, 1.5 * pool.lag);
       [response, body, socket] = await this.#exchange(scope, request, patience, member);
-      const result = this.#parse(endpoints[member].whole, response, body);
+      const result = this.#parse(endpoints[member].whole, request, response, body);
       pool.served(now() - sent);
       return result;
     } catch (failure) {
@@ -970,8 +1001,11 @@ var Transport = class {
       silence: patience + 1e3 * Math.ceil(wait / 1e3) + upload
     });
   }
-  /** @param {string} endpoint @param {http.IncomingMessage} response @param {Buffer} body */
-  #parse(endpoint2, { headers, statusCode: status = 0, statusMessage }, body) {
+  /**
+   * @param {string} endpoint @param {Request} request
+   * @param {http.IncomingMessage} response @param {Buffer} body
+   */
+  #parse(endpoint2, request, { headers, statusCode: status = 0, statusMessage }, body) {
     const isJson = /[/+]json/.test(headers["content-type"] ?? "");
     let result = (
       /** @type {any} */
@@ -982,13 +1016,14 @@ var Transport = class {
     } catch {
       throw unreachable(`${endpoint2} responded with ${status} and broken JSON`, true);
     }
-    const isProblem = result?.code && result.outcome;
-    const ofMember = isProblem || MEMBER_HEADER in headers;
-    if (status < 400 && (isJson || status === 204 || ofMember)) {
+    const marked = MEMBER_HEADER in headers;
+    if (status < 400 && (marked || isSuccess(request, status, isJson ? result : void 0))) {
       this.reached = true;
       this.settings.tokenAccepted();
       return result;
     }
+    const isProblem = result?.code && result.outcome;
+    const ofMember = isProblem || marked;
     const busy = status >= 500 ? ![501, 507].includes(status) : [408, 429].includes(status);
     const noRoute = this.reached && !(busy || ofMember || FINAL_PAGES.includes(status));
     let error;

@@ -4,13 +4,14 @@ import { CoordError, OutcomeUnknownError, ours } from "./errors.js";
 import { fromMember, problems, temporary, unreachable } from "./errors.js";
 import { Pool } from "./pool.js";
 import { Scope } from "./scope.js";
+import { isSuccess } from "./success.js";
 import { merged } from "./values.js";
 
 /** @import * as http from "node:http" */
 
 export const PATIENCE = 2000; // of silence; a frozen member accepts connections and never responds
 const LARGE_BODY = 1_000_000; // bytes whose upload may take the whole timeout
-const MEMBER_HEADER = "coord-max-state-version"; // tells raw data from the page of another server
+const MEMBER_HEADER = "coord-max-state-version"; // no proxy's page has it, but a proxy may strip it
 const FINAL_PAGES = [400, 401, 403, 413, 414, 431]; // a proxy's others may mean it has no member
 const CUT_OFF = ["no_leader", "no_quorum", "starting", "draining"]; // another member may serve
 const WRONG_SECRET = "the secret of session "; // in a 401 that no other token cures
@@ -94,7 +95,7 @@ export class Transport {
     try {
       patience = Math.max(patience, 1.5 * pool.lag);
       [response, body, socket] = await this.#exchange(scope, request, patience, member);
-      const result = this.#parse(endpoints[member].whole, response, body);
+      const result = this.#parse(endpoints[member].whole, request, response, body);
       pool.served(now() - sent);
       return result;
     } catch (failure) {
@@ -158,8 +159,11 @@ export class Transport {
     });
   }
 
-  /** @param {string} endpoint @param {http.IncomingMessage} response @param {Buffer} body */
-  #parse(endpoint, { headers, statusCode: status = 0, statusMessage }, body) {
+  /**
+   * @param {string} endpoint @param {Request} request
+   * @param {http.IncomingMessage} response @param {Buffer} body
+   */
+  #parse(endpoint, request, { headers, statusCode: status = 0, statusMessage }, body) {
     const isJson = /[/+]json/.test(headers["content-type"] ?? "");
     let result = /** @type {any} */ (body.length ? body : null);
     try {
@@ -168,14 +172,15 @@ export class Transport {
       throw unreachable(`${endpoint} responded with ${status} and broken JSON`, true);
     }
 
-    const isProblem = result?.code && result.outcome;
-    const ofMember = isProblem || MEMBER_HEADER in headers;
-    if (status < 400 && (isJson || status === 204 || ofMember)) {
+    const marked = MEMBER_HEADER in headers;
+    if (status < 400 && (marked || isSuccess(request, status, isJson ? result : undefined))) {
       this.reached = true;
       this.settings.tokenAccepted();
       return result;
     }
 
+    const isProblem = result?.code && result.outcome;
+    const ofMember = isProblem || marked;
     const busy = status >= 500 ? ![501, 507].includes(status) : [408, 429].includes(status);
     const noRoute = this.reached && !(busy || ofMember || FINAL_PAGES.includes(status));
     let error;

@@ -47,7 +47,7 @@ export function fake(respond = () => {}, options = {}) {
       throw unreachable("no response in time", true);
     }
 
-    const headers = { "content-type": "application/json" };
+    const headers = { "content-type": "application/json", "coord-max-state-version": "9" };
     return [{ headers, statusCode: body.code ? 409 : 200 }, Buffer.from(JSON.stringify(body))];
   };
 

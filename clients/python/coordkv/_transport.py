@@ -17,10 +17,11 @@ from ._errors import CoordError, OutcomeUnknownError, from_signal_handler, unrea
 from ._pool import MAX_IDLE, Pool
 from ._scope import Scope
 from ._settings import Settings
+from ._success import is_success
 
 PATIENCE = 2.0  # seconds of silence; a frozen member accepts connections and never responds
 LARGE_BODY = 1_000_000  # bytes whose upload may take the whole timeout
-MEMBER_HEADER = "coord-max-state-version"  # tells raw data from the page of another server
+MEMBER_HEADER = "coord-max-state-version"  # no proxy's page has it, but a proxy may strip it
 FINAL_PAGES = (400, 401, 403, 413, 414, 431)  # a proxy's others may mean it has no member
 CUT_OFF = ("no_leader", "no_quorum", "starting", "draining")  # another member may serve
 WRONG_SECRET = "the secret of session "  # in a 401 that no other token cures
@@ -151,7 +152,7 @@ class Transport:
             body = response.read()
             reusable = not response.will_close
 
-            result = self._parse(pool.url, response, body)
+            result = self._parse(pool.url, request, response, body)
             pool.served(time.monotonic() - sent)
             return result
         except CoordError as error:
@@ -182,7 +183,7 @@ class Transport:
             for pool in self._pools:
                 pool.addresses.refresh()
 
-    def _parse(self, endpoint: str, response: HTTPResponse, body: bytes) -> Any:
+    def _parse(self, endpoint: str, request: Request, response: HTTPResponse, body: bytes) -> Any:
         status, kind = response.status, response.headers.get_content_type()
         try:
             result = json.loads(body) if body and JSON_TYPE.search(kind) else body or None
@@ -190,13 +191,14 @@ class Transport:
             raise unreachable(f"{endpoint} responded with broken JSON", sent=True) from None
 
         fields = result if isinstance(result, dict) else {}
-        if status < 400 and (fields or status == 204 or MEMBER_HEADER in response.headers):
+        marked = MEMBER_HEADER in response.headers
+        if status < 400 and (marked or is_success(request.method, request.target, status, fields)):
             self.reached, self.served_at = True, time.monotonic()
             self._settings.token_accepted()
             return result
 
         is_problem = "code" in fields and "outcome" in fields
-        from_member = is_problem or MEMBER_HEADER in response.headers
+        from_member = is_problem or marked
         busy = status in (408, 429) or (status >= 500 and status not in (501, 507))
         no_route = self.reached and not (busy or from_member or status in FINAL_PAGES)
         if is_problem:
