@@ -1,6 +1,7 @@
 package coord
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -48,7 +49,21 @@ func (c *Client) ask(ctx context.Context, r *spec.Info, in, out any, headers []h
 	if err := json.Unmarshal(a.Body, out); err != nil {
 		return nil, &Error{Code: op.Unsupported, Outcome: Unknown, Detail: fmt.Sprintf("the response is not one of coord: %v", err)}
 	}
+	if a.Header.Get("Coord-Served-By") == "" && saysNothing(a.Body, out) {
+		detail := fmt.Sprintf("the response is not one of coord, but perhaps of a proxy: %.80q", a.Body)
+		return nil, &Error{Code: op.Unsupported, Outcome: Unknown, Detail: detail}
+	}
 	return a, nil
+}
+
+// saysNothing reports whether a body that was decoded into out has none of its fields, like a
+// proxy's page in JSON. Such a page would look like a grant with the token 0.
+func saysNothing(body []byte, out any) bool {
+	if !reflect.ValueOf(out).Elem().IsZero() {
+		return false
+	}
+	zero, _ := json.Marshal(out) // can't fail: it has just been decoded
+	return !bytes.Equal(bytes.TrimSpace(body), zero)
 }
 
 // newRequest returns the request for a route with the parameters of the structure in.

@@ -430,3 +430,19 @@ func TestProxyIsNamed(t *testing.T) {
 		}
 	}
 }
+
+// A proxy may strip a member's headers, but its own page in JSON is no grant.
+func TestPageInJSONIsNoGrant(t *testing.T) {
+	for body, granted := range map[string]bool{`{"message":"maintenance"}`: false, `{}`: false, `{"lock":"a","token":7}`: true} {
+		c, err := New(WithEndpoints(newEndpoint(t, good(body)).URL))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+
+		_, _, err = Ask(t.Context(), c, spec.AcquireLock, new(spec.Acquire))
+		if e, ok := errors.AsType[*Error](err); (err == nil) != granted || (ok && e.Outcome != Unknown) {
+			t.Errorf("after the response %s, the error is %v", body, err)
+		}
+	}
+}

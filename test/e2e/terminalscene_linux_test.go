@@ -68,7 +68,8 @@ func startTerminalScene(t *testing.T, c *cluster, shell, streams, command string
 	s := &terminalScene{t: t, keys: keys, end: end, report: report, events: events, lines: bufio.NewScanner(events), seen: map[string]string{}}
 
 	user := exec.Command("bash", "--norc", "--noprofile", "--noediting", "+o", "history", "-i")
-	user.Dir, user.Stdin, user.Stdout, user.Stderr = dir, tty, tty, tty
+	user.Dir, user.Stdin = dir, tty
+	user.Stdout, user.Stderr = tty, tty
 	user.ExtraFiles = []*os.File{report, ending, never}
 	user.Env = append(os.Environ(), "COORD_ENDPOINTS=http://"+c.members[0].http, "COORD_TIMEOUT="+slowest.String(),
 		"PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"))
