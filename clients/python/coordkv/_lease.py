@@ -25,15 +25,7 @@ class Lease(Scope):
     released = False
     _thread: threading.Thread | None = None
 
-    def __init__(
-        self,
-        transport: Transport,
-        parent: Scope,
-        ttl: float,
-        end: float,
-        caller: Scope | None = None,
-    ) -> None:
-        """The `caller` can cancel the opening of a lease that will outlive it."""
+    def __init__(self, transport: Transport, parent: Scope, ttl: float, end: float) -> None:
         self.transport = transport
         self.idle = threading.Event()  # the program doesn't rely on the lease just now
         self.idle.set()
@@ -41,7 +33,7 @@ class Lease(Scope):
 
         # This needs no key: a lease whose response is lost stays empty, and expires.
         body = json.dumps({"ttl": f"{ttl:.3f}s", "name": process_name()}).encode()
-        opened = transport.call(caller or self, Request("POST", "/v1/leases", body), end)
+        opened = transport.call(self, Request("POST", "/v1/leases", body), end)
         self.path = f"/v1/leases/{opened['id']}"
         self.headers = {"coord-session": opened["id"], "coord-session-secret": opened["secret"]}
         self.ttl = seconds(opened["ttl"])  # the cluster's limits may have changed it

@@ -29,9 +29,9 @@ DATA_ROUTE = re.compile(r"/v1/(nodes|txn|counters|config|queues/[^/?]+/(items|fa
 class KeyLease(Lease):
     """It needs no keep-alives, because its ttl outlasts the last retry of its last write."""
 
-    def __init__(self, transport: Transport, caller: Scope, end: float) -> None:
+    def __init__(self, transport: Transport, end: float) -> None:
         opened, ttl = time.monotonic(), LEASE_SECONDS + 6 * transport.timeout
-        super().__init__(transport, transport.root, ttl, end, caller)
+        super().__init__(transport, transport.root, ttl, end)
         self._until = opened + min(LEASE_SECONDS, self.ttl / 2)
         self._keys = self._writing = 0
         self.start(self._tend)
@@ -96,15 +96,17 @@ class Writer:
                     return None
                 if time.monotonic() >= end:
                     raise unreachable("not sent, because earlier calls got no response")
-                self._open(caller, end)
+                caller.check()
+                self._open(end)
             return self._lease
 
-    def _open(self, caller: Scope, end: float) -> None:
+    def _open(self, end: float) -> None:
+        """No caller can cancel this, or writes with a short timeout would never get a lease."""
         transport, status = self._transport, Request("GET", "/v1/cluster")
         try:
             known = self._lease is not None
-            if known or transport.call(caller, status, end)["state_level"] >= LEASE_VERSION:
-                self._lease = KeyLease(transport, caller, end)
+            if known or transport.call(transport.root, status, end)["state_level"] >= LEASE_VERSION:
+                self._lease = KeyLease(transport, end)
                 return
         except CoordError as error:
             # A caller may be allowed to write, but not to read the status or open another lease.

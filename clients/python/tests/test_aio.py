@@ -172,7 +172,7 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
             await self.aio.work("q", mock.AsyncMock(side_effect=SystemExit(0)))
         self.assertEqual((self.requests("/item"), self.leases), ([], set()))
 
-    async def test_write_that_is_cancelled_while_it_waits_for_its_lease_sends_nothing(self):
+    async def test_write_that_is_cancelled_while_it_waits_for_its_lease_leaves_it_to_the_next(self):
         def cancel_in_thread():
             asyncio.run_coroutine_threadsafe(cancel(), loop).result()
             yield None
@@ -182,13 +182,13 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
             await asyncio.wait([writing])
 
         loop = asyncio.get_running_loop()
-        for step in ["/v1/cluster", "/v1/leases"]:
-            self.failures = {step: cancel_in_thread()}
-            self.aio._pool = PerProcess(lambda _: futures.ThreadPoolExecutor(1))
-            writing = asyncio.create_task(self.aio.set("/a", ""))
-            await asyncio.wait([writing])
-            await asyncio.to_thread(self.aio._pool.get().shutdown)
-            self.assertEqual(self.sent[-1][1].target, step)
+        self.failures = {"/v1/cluster": cancel_in_thread()}
+        self.aio._pool = PerProcess(lambda _: futures.ThreadPoolExecutor(1))
+        writing = asyncio.create_task(self.aio.set("/a", ""))
+        await asyncio.wait([writing])
+        await self.aio.set("/b", "")
+        targets = [request.target for _, request in self.sent]
+        self.assertEqual(targets, ["/v1/cluster", "/v1/leases", "/v1/nodes/b"])
 
     async def test_cancelled_registration_ends_in_the_background(self):
         async def serve():
