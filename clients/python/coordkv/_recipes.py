@@ -19,7 +19,7 @@ from ._grant import Grant, Held, Item, Run
 from ._grantlease import H
 from ._holder import Holder, NotDue
 from ._lease import ENDED
-from ._scope import Backoff, Closing
+from ._scope import Backoff, Closing, end_if_interrupted
 from ._transport import Request
 from ._values import escape_name, url
 
@@ -235,6 +235,9 @@ class Registration(Closing):
             if isinstance(error, CoordError):
                 holder.outlast_drain()
             raise
+
+    def __exit__(self, *_: object) -> None:
+        self._scope.close(end_if_interrupted())
 
     def _keep(self, held: Held | None) -> None:
         backoff = Backoff(self._scope, self._holder.what)

@@ -80,10 +80,10 @@ class Scope:
         for child in self.below(Scope):
             child.join(end)
 
-    def close(self) -> None:
+    def close(self, end: float = math.inf) -> None:
         if not self.inherited():
             self.cancel()
-            self.join(end_if_interrupted())
+            self.join(end)
 
 
 def end_if_interrupted() -> float:

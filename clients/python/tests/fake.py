@@ -6,6 +6,7 @@ import unittest
 from unittest import mock
 
 import coordkv
+from coordkv._errors import unreachable
 from coordkv._transport import Transport
 
 
@@ -30,6 +31,10 @@ class FakeCluster(unittest.TestCase):
 
     def requests(self, beginning):
         return [request for _, request in self.sent if request.target.startswith(beginning)]
+
+    def delay(self, beginning, *errors):
+        """Raises the errors. Then each member fails once, so that the client has to pause."""
+        self.failures[beginning] = iter([*errors, *(unreachable("down") for _ in range(3))])
 
     def _exchange(self, scope, request, patience, member):
         self.sent.append((member, request))

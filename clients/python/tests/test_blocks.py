@@ -192,6 +192,16 @@ class BlocksTest(FakeCluster):
         self.client.close()
         self.assertEqual(self.leases, set())
 
+    def test_explicit_close_waits_for_the_release_after_a_signal(self):
+        registration = self.client.register("web", id="a", address="h", port=1)
+        self.patch(mock.patch("coordkv._scope.RELEASE_WAIT", 0))
+        self.delay("/v1/leases/")
+        try:
+            raise KeyboardInterrupt
+        except KeyboardInterrupt:
+            registration.close()
+        self.assertEqual(self.leases, set())
+
     def test_interrupted_acknowledgement_is_sent_by_the_lease(self):
         self.failures["/item/ack"] = iter([SystemExit(0)])
         self.assertRaises(SystemExit, self.client.work, "q", lambda item: None)
