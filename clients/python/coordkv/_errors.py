@@ -1,8 +1,11 @@
 """The errors, and the log for those that no caller can get."""
 
+import inspect
 import logging
+import signal
 import sys
 import traceback
+from types import FrameType
 
 log = logging.getLogger("coordkv")
 
@@ -53,9 +56,25 @@ def from_signal_handler(error: BaseException, number: int = 0) -> bool:
     running = {frame for frame, _ in traceback.walk_stack(sys._getframe(1))}
 
     for caller, frame in zip(frames, frames[1:]):
+        if frame in running:
+            continue
+        if _is_handler_without_arguments(frame, number):
+            return True
+
         values: list[object] = []
-        for value in () if frame in running else frame.f_locals.values():
+        for value in frame.f_locals.values():
             values += value[-2:] if type(value) is tuple else [value]
         if any(value is caller for value in values):
             return not number or any(type(value) is int and value == number for value in values)
     return False
+
+
+def _is_handler_without_arguments(frame: FrameType, number: int) -> bool:
+    """Only after a `del` does the code decide, because a program may also call its handler."""
+    arguments = inspect.getargvalues(frame)
+    if all(name in arguments.locals for name in [*arguments.args, arguments.varargs] if name):
+        return False
+
+    handlers = map(signal.getsignal, [number] if number else signal.valid_signals())
+    functions = (getattr(handler, "func", handler) for handler in handlers)  # of a partial
+    return any(getattr(function, "__code__", None) is frame.f_code for function in functions)

@@ -163,7 +163,12 @@ class BlocksTest(FakeCluster):
             def stop(self, number, frame):
                 sys.exit(128 + number)
 
+        def tidy(number, frame):
+            del number, frame
+            sys.exit(0)
+
         for number, handler, keeps in [
+            (signal.SIGTERM, tidy, True),
             (signal.SIGTERM, lambda *_: sys.exit(), True),
             (signal.SIGTERM, lambda number, frame: sys.exit((lambda: number)()), True),
             (signal.SIGTERM, Server().stop, True),
@@ -174,6 +179,14 @@ class BlocksTest(FakeCluster):
             self.addCleanup(signal.signal, number, signal.signal(number, handler))
             self.assertRaises(SystemExit, self.client.work, "q", job)
             self.assertEqual(bool(self.requests("/item/release")), keeps, handler)
+
+    def test_job_that_calls_a_signal_handler_itself_loses_an_attempt(self):
+        def stop(number=None, frame=None):
+            sys.exit(0)
+
+        self.addCleanup(signal.signal, signal.SIGTERM, signal.signal(signal.SIGTERM, stop))
+        self.assertRaises(SystemExit, self.client.work, "q", lambda _: stop())
+        self.assertEqual(self.requests("/item"), [])
 
     def test_error_of_a_signal_handler_does_not_wait_for_the_release(self):
         def handler(*_):
