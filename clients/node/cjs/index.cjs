@@ -258,12 +258,13 @@ function checkFunction(call, block) {
   demand(valid, `${call} needs a plain or async function to run`, block);
 }
 __name(checkFunction, "checkFunction");
+var watches = /* @__PURE__ */ new WeakSet();
 function eager(call, job) {
   checkFunction(call, job);
   return async (grant) => {
     const result = await job(grant);
     const rule = `the function of ${call} must iterate its generator itself, and return a result`;
-    demand(!import_node_util.types.isGeneratorObject(result), rule, result);
+    demand(!import_node_util.types.isGeneratorObject(result) || watches.has(result), rule, result);
     return result;
   };
 }
@@ -1690,6 +1691,7 @@ async function watch(transport, what, target, signal) {
       return end(value);
     };
   }
+  watches.add(iterator);
   return iterator;
 }
 __name(watch, "watch");

@@ -35,6 +35,9 @@ function checkFunction(call, block) {
   demand(valid, `${call} needs a plain or async function to run`, block);
 }
 
+/** These generators need no grant. @type {WeakSet<object>} */
+export const watches = new WeakSet();
+
 /**
  * Lets a function fail that returns a generator, whose work would run after the grant, or never.
  * @template T, R @param {string} call @param {(grant: T) => R | PromiseLike<R>} job
@@ -44,7 +47,7 @@ export function eager(call, job) {
   return async (/** @type {T} */ grant) => {
     const result = await job(grant);
     const rule = `the function of ${call} must iterate its generator itself, and return a result`;
-    demand(!types.isGeneratorObject(result), rule, result);
+    demand(!types.isGeneratorObject(result) || watches.has(result), rule, result);
     return result;
   };
 }

@@ -2,7 +2,7 @@
 import { inspect, isDeepStrictEqual } from "node:util";
 import { CoordError, ours, temporary } from "./errors.js";
 import { Backoff, Scope } from "./scope.js";
-import { decodeData, url } from "./values.js";
+import { decodeData, url, watches } from "./values.js";
 
 /** @import { Transport } from "./transport.js" */
 /** @import { Json } from "./values.js" */
@@ -41,6 +41,8 @@ export async function watch(transport, what, target, signal) {
       return end(value);
     };
   }
+
+  watches.add(iterator);
   return iterator;
 }
 

@@ -245,3 +245,9 @@ test("a fenced write that is under way at the signal gets its response", async (
   const locking = client.lock("a", write(client), { signal: stopAt(50) });
   await rejects(locking, { name: "AbortError" });
 });
+
+test("the function of a lock may return a watch", async () => {
+  const { client } = fake();
+  const watch = await client.lock("a", () => client.watch("/a"));
+  ok(Symbol.asyncIterator in watch);
+});
