@@ -1188,8 +1188,6 @@ var Holder = class extends Scope {
   // by the program's signal
   #leaveAt = 0;
   // when an aborted call returns
-  /** A result that is still being sent after its call has returned. @type {Promise<void> | null} */
-  #reporting = null;
   /** @type {GrantLease | undefined} */
   #lease;
   /** @type {GrantLease | undefined} */
@@ -1347,17 +1345,10 @@ var Holder = class extends Scope {
   }
   /**
    * Sends the result of a job, through an outage. The grant's token makes retries safe.
+   * Unlike a release, it never goes on in the background, where an exit would lose it.
    * @param {Request} request @param {() => boolean} worthRetrying
    */
   async report(request, worthRetrying = () => true) {
-    const sending = this.#send(request, worthRetrying);
-    if (await this.#await(sending)) return;
-    this.#reporting = sending.catch((error) => {
-      this.warn(`${this.what}: a job may run again, because its end wasn't confirmed: ${error}`);
-    });
-  }
-  /** @param {Request} request @param {() => boolean} worthRetrying */
-  async #send(request, worthRetrying) {
     const scope = new Scope();
     const backoff = new Backoff(scope, this.warn, this.what);
     const longest = Math.max(PATIENCE, this.transport.settings.timeout);
@@ -1385,7 +1376,6 @@ var Holder = class extends Scope {
   }
   /** Closes the lease, or waits for a release that has begun. */
   async #release() {
-    if (this.#reporting) await this.#reporting;
     const lease = this.#lease;
     this.#lease = void 0;
     if (lease?.path) this.#previous = lease;

@@ -217,8 +217,6 @@ for (const [name, responses, call] of [
   ["the start of a watch", 0, (c, signal) => c.watch("/a", { signal }).then((it) => it.next())],
   ["the wait for a lock", 1, (c, signal) => c.lock("a", nothing, { signal })],
   ["the end of a lock", 2, (c, signal) => c.lock("a", nothing, { signal })],
-  ["the end of a run", 2, (c, signal) => c.once("a", nothing, { everyMs: 1, signal })],
-  ["an ack", 2, (c, signal) => c.work("a", nothing, { signal })],
   ["the wait for the lease of a write", 2, (c, signal) => c.lock("a", write(c), { signal })],
   ["a fenced write", 3, (c, signal) => c.lock("a", write(c), { signal })],
 ]) {
@@ -232,13 +230,17 @@ for (const [name, responses, call] of [
   });
 }
 
-test("a result is still sent after its call has returned, and before the release", async () => {
-  const { client, sent } = fake(() => (sent.length > 2 && time < 3000 ? SILENCE : null));
-  await client.work("a", nothing, { signal: stopAt(500) });
-  await client.close();
-  const routes = sent.filter((it) => it.time >= 3000 && it.route !== "PUT /renew");
-  deepEqual(routes.map((it) => it.route), ["DELETE /ack", RELEASE]);
-});
+for (const [route, call] of [
+  ["POST /end", (c, signal) => c.once("a", nothing, { everyMs: 1, signal })],
+  ["DELETE /ack", (c, signal) => c.work("a", nothing, { signal })],
+]) {
+  test(`after a signal, a call still waits for ${route}`, async () => {
+    const { client, sent } = fake(() => (sent.length > 2 && time < 3000 ? SILENCE : null));
+    await call(client, stopAt(500));
+    const routes = sent.filter((it) => it.time >= 3000 && it.route !== "PUT /renew");
+    deepEqual(routes.map((it) => it.route), [route, RELEASE]);
+  });
+}
 
 test("a fenced write that is under way at the signal gets its response", async () => {
   const { client } = fake((route) => (route.includes("nodes") ? sleep(100) : null));

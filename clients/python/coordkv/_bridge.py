@@ -116,7 +116,8 @@ class Block:
     _entered: ContextVar[tuple[Block, ...]] = ContextVar("blocks", default=())  # also by parents
 
     def __init__(self, held: Held) -> None:
-        self.held = held
+        assert isinstance(held._scope, GrantLease)
+        self.held, self.lease = held, held._scope
         self.wake = held._loss.wake = threading.Event()
         self.ended = False
         self.error: BaseException | None = None
@@ -174,13 +175,12 @@ class Block:
             self.held._loss.happen("closed", "its call of to_thread was cancelled")
 
     def _plan_insisting(self) -> None:
-        lease, loop = self.held._scope, asyncio.get_running_loop()
-        assert isinstance(lease, GrantLease)
+        loop = asyncio.get_running_loop()
 
         # A loss may follow a close. And a TaskGroup passes on only the first cancellation, so a
         # worker in it must mind the limits of the blocks around it.
         limits = [block._insist_at for block in (*self._around, self) if block._task]
-        self._insist_at = min(loop.time() + CLEANUP * lease.time_to_stop(), *limits)
+        self._insist_at = min(loop.time() + CLEANUP * self.lease.time_to_stop(), *limits)
         if loop.time() + CANCEL_EVERY < self._insist_at:
             self._timer = loop.call_later(CANCEL_EVERY, self._plan_insisting)
         else:
@@ -306,8 +306,12 @@ class Recipe(Generic[T]):
             self._block.wake.set()
 
         self.ended.add_done_callback(lambda ended: _log_unseen(ended.exception(), error))
-        if not (self.ended.done() or isinstance(error, GeneratorExit)):
-            await asyncio.wait([self.ended], timeout=RELEASE_WAIT)
+        if self.ended.done() or isinstance(error, GeneratorExit):
+            return
+
+        await asyncio.wait([self.ended], timeout=RELEASE_WAIT)
+        if self._block and self._block.lease.owes_result():
+            await asyncio.wait([self.ended])
 
 
 def _ungrouped(error: BaseException) -> BaseException:

@@ -34,6 +34,7 @@ class GrantLease(Lease):
 
     held: Held | None = None
     parting: Request | None = None  # to be sent before the lease is closed
+    result: Request | None = None  # of the last finished job
     wanted = True  # False ends the renewals, even if an exception interrupts the call of `end`
     _waiting: tuple[int, float] | None = None  # the member that has the request, and since when
     _claimed_at: float | None = None  # when a request for an item was sent that has no response
@@ -99,6 +100,10 @@ class GrantLease(Lease):
             super().cancel()
             if self.idle.is_set():
                 self.renewals.cancel()
+
+    def owes_result(self) -> bool:
+        """Even a cancelled call waits for a result. An exit would lose it, and repeat the job."""
+        return self.parting is not None and self.parting is self.result
 
     def time_to_stop(self) -> float:
         """Returns the seconds until the grant may pass on, although its block still runs."""

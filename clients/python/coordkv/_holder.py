@@ -136,7 +136,7 @@ class Holder(Scope, Generic[H]):
         """
         lease = self.lease
         request.headers = lease.headers
-        lease.parting = request
+        lease.parting = lease.result = request
         lease.leave()
 
         backoff, failures = Backoff(self, self.what), 0
@@ -172,4 +172,4 @@ class Holder(Scope, Generic[H]):
         self.lease.wanted = self._leased = False
         self._earlier = [old for old in self._earlier if not old.released][-8:] + [self.lease]
         self.lease.end()
-        self.lease.join(min(end, end_if_interrupted()))
+        self.lease.join(end if self.lease.owes_result() else min(end, end_if_interrupted()))

@@ -9,6 +9,7 @@ from contextlib import suppress
 from unittest import mock
 
 import coordkv
+from coordkv._errors import unreachable
 from coordkv._process import PerProcess
 
 from .fake import FakeCluster
@@ -102,6 +103,17 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
             await worker
         await self.aio.close()
         self.assertEqual([r.target for r in self.requests("/item")], ["/item/ack?token=1"])
+
+    async def test_cancelled_call_waits_for_the_result_of_its_finished_job(self):
+        def cancel_and_fail():
+            loop.call_soon_threadsafe(worker.cancel)
+            yield from (unreachable("down") for _ in range(3))
+
+        loop, self.failures["/item/ack"] = asyncio.get_running_loop(), cancel_and_fail()
+        self.patch(mock.patch("coordkv._bridge.RELEASE_WAIT", 0))
+        worker = asyncio.create_task(self.aio.work("q", mock.AsyncMock()))
+        await asyncio.wait([worker])
+        self.assertEqual((len(self.requests("/item/ack")), self.leases), (4, set()))
 
     async def test_dropped_cancellation_is_repeated(self):
         self.patch(mock.patch("coordkv._bridge.CLEANUP", 1e-9))

@@ -1,4 +1,5 @@
 import asyncio
+import functools
 import gc
 import signal
 import subprocess
@@ -219,6 +220,14 @@ class BlocksTest(FakeCluster):
         self.failures["/item/ack"] = iter([SystemExit(0)])
         self.assertRaises(SystemExit, self.client.work, "q", lambda item: None)
         self.assertEqual([r.target for r in self.requests("/item")], 2 * ["/item/ack?token=1"])
+
+    def test_interrupted_call_waits_for_the_result_of_its_finished_job(self):
+        self.patch(mock.patch("coordkv._scope.RELEASE_WAIT", 0))
+        for call in [self.client.work, functools.partial(self.client.once, every=1)]:
+            self.sent.clear()
+            self.delay("/item", KeyboardInterrupt())
+            self.assertRaises(KeyboardInterrupt, call, "j", lambda _: None)
+            self.assertEqual((len(self.requests("/item")), self.leases), (5, set()))
 
     def test_unseen_item_is_released_unless_another_worker_has_it(self):
         for owner, releases in [(1, 1), ("another", 0)]:
