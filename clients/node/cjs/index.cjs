@@ -328,7 +328,9 @@ function milliseconds(duration2) {
 __name(milliseconds, "milliseconds");
 
 // src/scope.js
-var LAST_RESPONSE = 250;
+var RELEASE_WAIT = 1e3;
+var LAST_RESPONSE = 900;
+var MIN_RELEASE_WAIT = 250;
 var listening = /* @__PURE__ */ new WeakMap();
 function listen(signal, scope) {
   demand(typeof signal.addEventListener === "function", "signal must be an AbortSignal", signal);
@@ -410,6 +412,8 @@ var Requests = class extends Scope {
   static {
     __name(this, "Requests");
   }
+  #interruptedAt = Infinity;
+  // when the signal came, if a request was under way then
   check() {
     if (this.cancelled) throw new CoordError("closed", "the call's signal has aborted", "Stop.");
   }
@@ -417,7 +421,18 @@ var Requests = class extends Scope {
   stop() {
     if (this.cancelled) return;
     this.cancelled = true;
+    if (this.onCancel.size) this.#interruptedAt = now();
     setTimeout(() => this.cancel(), LAST_RESPONSE).unref();
+  }
+  /**
+   * Returns when a stopped call no longer waits for its release. An interrupted request shares that
+   * time, but the program's cleanup doesn't.
+   * @param {number} began when the release began
+   */
+  endOfRelease(began) {
+    const interrupted = this.#interruptedAt;
+    if (interrupted === Infinity) return began + RELEASE_WAIT;
+    return Math.max(interrupted + RELEASE_WAIT, began + MIN_RELEASE_WAIT);
   }
 };
 var Backoff = class {
@@ -1178,7 +1193,6 @@ var GrantLease = class extends Lease {
 
 // src/holder.js
 var TAKEN = ["lock_held", "node_exists", "no_space", "quota_exceeded"];
-var RELEASE_WAIT = 1e3;
 var Holder = class extends Scope {
   static {
     __name(this, "Holder");
@@ -1338,9 +1352,10 @@ var Holder = class extends Scope {
    * @param {Promise<unknown>} step @param {number} ms
    */
   async #await(step, ms = Infinity) {
+    const began = now();
     if (!await within(ms, this.requests.until(step))) return false;
     if (!this.requests.cancelled) return true;
-    this.#leaveAt ||= now() + RELEASE_WAIT;
+    this.#leaveAt ||= this.requests.endOfRelease(began);
     return within(Math.max(this.#leaveAt - now(), 0), step);
   }
   /**

@@ -14,7 +14,6 @@ import { url } from "./values.js";
 /** @import { Request, Transport } from "./transport.js" */
 
 const TAKEN = ["lock_held", "node_exists", "no_space", "quota_exceeded"];
-const RELEASE_WAIT = 1000; // after the program's signal; then only close waits for the release
 
 /**
  * Acquires one thing, as often as needed. After any trouble, it takes a new lease.
@@ -191,10 +190,11 @@ export class Holder extends Scope {
    * @param {Promise<unknown>} step @param {number} ms
    */
   async #await(step, ms = Infinity) {
+    const began = now();
     if (!(await within(ms, this.requests.until(step)))) return false;
     if (!this.requests.cancelled) return true;
 
-    this.#leaveAt ||= now() + RELEASE_WAIT;
+    this.#leaveAt ||= this.requests.endOfRelease(began);
     return within(Math.max(this.#leaveAt - now(), 0), step);
   }
 

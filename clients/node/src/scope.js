@@ -1,9 +1,11 @@
 // Cancellation: a client, its recipes and its watches form a tree that ends from the top.
-import { clearTimeout, setTimeout } from "./clock.js";
+import { clearTimeout, now, setTimeout } from "./clock.js";
 import { CoordError } from "./errors.js";
 import { demand } from "./values.js";
 
-const LAST_RESPONSE = 250;
+const RELEASE_WAIT = 1000; // after the program's signal; then only close waits for the release
+const LAST_RESPONSE = 900; // the part of that time which a request under way may use up
+const MIN_RELEASE_WAIT = 250;
 
 /**
  * The scopes of a signal share one listener, because Node warns of a leak at eleven.
@@ -98,6 +100,8 @@ export class Scope {
 
 /** The requests of a recipe and of its fenced writes. The program's signal ends them, no close. */
 export class Requests extends Scope {
+  #interruptedAt = Infinity; // when the signal came, if a request was under way then
+
   check() {
     if (this.cancelled) throw new CoordError("closed", "the call's signal has aborted", "Stop.");
   }
@@ -106,7 +110,19 @@ export class Requests extends Scope {
   stop() {
     if (this.cancelled) return;
     this.cancelled = true;
+    if (this.onCancel.size) this.#interruptedAt = now();
     setTimeout(() => this.cancel(), LAST_RESPONSE).unref();
+  }
+
+  /**
+   * Returns when a stopped call no longer waits for its release. An interrupted request shares that
+   * time, but the program's cleanup doesn't.
+   * @param {number} began when the release began
+   */
+  endOfRelease(began) {
+    const interrupted = this.#interruptedAt;
+    if (interrupted === Infinity) return began + RELEASE_WAIT;
+    return Math.max(interrupted + RELEASE_WAIT, began + MIN_RELEASE_WAIT);
   }
 }
 

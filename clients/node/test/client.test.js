@@ -223,7 +223,7 @@ for (const [name, responses, call] of [
   test(`in an outage, a signal ends ${name}`, async () => {
     const { client, sent } = fake(() => (sent.length > responses ? SILENCE : null));
     await call(client, stopAt(500)).catch(nothing);
-    ok(time <= 2000, `took ${time} ms`);
+    ok(time <= 1700, `took ${time} ms`);
     await client.close();
     const late = sent.filter((it) => it.time > 500 && /nodes|txn|locks|watch/.test(it.route));
     deepEqual(late, []);
@@ -243,7 +243,7 @@ for (const [route, call] of [
 }
 
 test("a fenced write that is under way at the signal gets its response", async () => {
-  const { client } = fake((route) => (route.includes("nodes") ? sleep(100) : null));
+  const { client } = fake((route) => (route.includes("nodes") ? sleep(800) : null));
   const locking = client.lock("a", write(client), { signal: stopAt(50) });
   await rejects(locking, { name: "AbortError" });
 });
