@@ -8,7 +8,7 @@ import math
 import threading
 import time
 import weakref
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from concurrent import futures
 from contextlib import suppress
 from contextvars import ContextVar, copy_context
@@ -16,7 +16,7 @@ from typing import Any, Generic, TypeVar
 
 from ._client import Client
 from ._errors import CoordError, GrantLostError, log
-from ._grant import Held
+from ._grant import Held, this_thread
 from ._grantlease import GrantLease
 from ._scope import RELEASE_WAIT
 
@@ -26,6 +26,8 @@ T = TypeVar("T")
 # only when the grant is about to pass on.
 CLEANUP = 0.8  # share of the time to stop
 CANCEL_EVERY = 0.05  # seconds
+
+USUAL_GRACE = 3.0  # seconds, for a thread outside any block
 
 
 def in_thread(function: Callable[[], T]) -> futures.Future[T]:
@@ -60,34 +62,64 @@ async def _outlast(future: futures.Future[T]) -> T:
     return future.result()
 
 
-async def run_to_its_end(function: Callable[[], T], arguments: Sequence[object]) -> T:
-    """Runs a function in the loop's pool. A cancellation waits for it, unless it hasn't begun."""
-    context, blocks = copy_context(), Block._entered.get()
-    begun: futures.Future[None] = futures.Future()  # decides between the start and a cancellation
-    outcome: futures.Future[T] = futures.Future()
+class ThreadCall(Generic[T]):
+    """A function in the loop's pool. A cancellation and the blocks around it wait for its end."""
 
-    def run() -> None:
-        if begun.set_running_or_notify_cancel():
-            _settle(outcome, lambda: context.run(function))
+    def __init__(self, function: Callable[[], T], name: str) -> None:
+        self._function, self._name = function, name
+        self._blocks = [block for block in Block._entered.get() if block._task]
+        self._stopped = threading.Event()
+        self._outcome: futures.Future[T] = futures.Future()  # decides between start and cancel
+        self._loop = asyncio.get_running_loop()
 
-    def stop() -> None:
-        if begun.cancel():
-            running.cancel()
+    async def run(self) -> T:
+        def cancel() -> None:
+            if self._outcome.cancel():
+                running.cancel()
+            else:
+                self.stop()
+
+        running = self._loop.run_in_executor(None, copy_context().run, self._run_in_thread)
+        running.add_done_callback(lambda _: self._outcome.cancel())  # if the pool has dropped it
+        for block in self._blocks:
+            block.threads.add(self)
+        self._outcome.add_done_callback(self._leave_blocks)
+
+        try:
+            await _Until(running, cancel)
+        except asyncio.CancelledError:
+            if self._outcome.done() and not self._outcome.cancelled():
+                _log_unseen(self._outcome.exception(), None)
+            raise
+
+        running.result()
+        return self._outcome.result()
+
+    def _run_in_thread(self) -> None:
+        if self._outcome.set_running_or_notify_cancel():
+            this_thread.stopped = self._stopped
+            _settle(self._outcome, self._function)
+            this_thread.stopped = None
+
+    def _leave_blocks(self, _: object) -> None:
+        for block in self._blocks:
+            block.threads.discard(self)
+            block.wake.set()
+
+    def stop(self) -> None:
+        """Makes the function's checks fail. Any thread may call this."""
+        if self._stopped.is_set():
             return
-        for block in blocks:
-            if any(block.held is argument for argument in arguments):
-                block.stop_thread()
 
-    running = asyncio.get_running_loop().run_in_executor(None, run)
-    try:
-        await _Until(running, stop)
-    except asyncio.CancelledError:
-        if outcome.done():
-            _log_unseen(outcome.exception(), None)
-        raise
+        self._stopped.set()
+        grace = min((block.lease.transport.grace for block in self._blocks), default=USUAL_GRACE)
+        with suppress(RuntimeError):  # the loop is closed
+            self._loop.call_soon_threadsafe(self._loop.call_later, grace, self._warn, grace)
 
-    running.result()
-    return outcome.result()
+    def _warn(self, grace: float) -> None:
+        if not self._outcome.done():
+            text = "coord: still waiting for %s, which to_thread told to stop %g s ago"
+            log.warning(text, self._name, grace)
 
 
 class _Until(asyncio.Future[None]):
@@ -128,6 +160,7 @@ class Block:
         self._insist_at = math.inf
         self._around: tuple[Block, ...] = ()
         self.owns_task = False
+        self.threads: set[ThreadCall[Any]] = set()  # begun under it, and not yet ended
 
     def __enter__(self) -> None:
         self.held.check()  # the loop may have been blocked since the grant
@@ -165,15 +198,6 @@ class Block:
         for block in blocks[blocks.index(first) :]:
             block.told = True
 
-    def stop_thread(self) -> None:
-        """Signals a lock whose thread is being cancelled, or that might run for ever.
-
-        Other recipes signal by themselves. And a timeout in a job must cost an attempt.
-        """
-        if self._task and not self.owns_task and not self.held.lost:
-            self.told = True
-            self.held._loss.happen("closed", "its call of to_thread was cancelled")
-
     def _plan_insisting(self) -> None:
         loop = asyncio.get_running_loop()
 
@@ -198,6 +222,7 @@ class Block:
         assert task
         self._of_task[task].remove(self)
         self._around = ()
+        self.held._loss.block_ended = True
         if self._timer:
             self._timer.cancel()
 
@@ -216,6 +241,17 @@ class Block:
             if not isinstance(_ungrouped(error), (asyncio.CancelledError, CoordError)):
                 log.warning("coord: %s has stopped with an error", self.held._what, exc_info=error)
             raise self.held._lost_error() from error
+
+    def outlast_threads(self) -> None:
+        """Runs in the recipe's thread, which keeps the grant until the grace of a close is over.
+
+        `gather` leaves threads behind when one of its children fails or is cancelled.
+        """
+        while self.threads and not self.lease.renewals.cancelled.is_set():
+            for thread in self.threads.copy():
+                thread.stop()
+            self.wake.wait(CANCEL_EVERY)
+            self.wake.clear()
 
     def end(self, error: BaseException | None = None) -> None:
         """Lets the recipe go on."""
@@ -254,6 +290,7 @@ class Recipe(Generic[T]):
             block.wake.wait(1 if signalled else min(1, loss.deadline - time.monotonic()))
             block.wake.clear()
 
+        block.outlast_threads()
         if block.error:
             raise block.error
 
@@ -308,6 +345,9 @@ class Recipe(Generic[T]):
         self.ended.add_done_callback(lambda ended: _log_unseen(ended.exception(), error))
         if self.ended.done() or isinstance(error, GeneratorExit):
             return
+
+        while self._block and self._block.threads and not self.ended.done():
+            await asyncio.wait([self.ended], timeout=CANCEL_EVERY)
 
         await asyncio.wait([self.ended], timeout=RELEASE_WAIT)
         if self._block and self._block.lease.owes_result():

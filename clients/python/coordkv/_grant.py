@@ -11,20 +11,34 @@ from ._scope import Scope
 from ._values import Json, decode_data
 
 EXPIRED = "the cluster hasn't confirmed it in time"
+LOOK_EVERY = 0.05  # seconds
+
+
+class _ThisThread(threading.local):
+    stopped: threading.Event | None = None  # while it runs a function for aio.to_thread
+
+
+this_thread = _ThisThread()
 
 
 class Loss(threading.Event):
-    """An event that reads the clock itself: after a pause, the work may run before any timer."""
+    """An event that reads the clock itself: after a pause, the work may run before any timer.
+
+    A thread of aio.to_thread also finds it set when only that thread must stop. A real loss would
+    replace the block's own error, and spare a job that has timed out its attempt.
+    """
 
     deadline = math.inf
     cause = ("", "")
     trouble = ""  # why the last renewal has failed
     loop_thread = 0  # of the event loop that runs the block
+    block_ended = False  # on that loop
     wake: threading.Event | None = None  # is set too, for a thread that waits for more
 
     def __init__(self, scope: Scope) -> None:
         super().__init__()
         self._scope = scope
+        self._acquirer = threading.get_ident()
 
     def happen(self, code: str, detail: str) -> None:
         if not super().is_set():
@@ -41,13 +55,23 @@ class Loss(threading.Event):
         """Returns whether the clock has ended the grant, and not a response."""
         return self.is_set() and self.cause[1].startswith(EXPIRED)
 
-    def is_set(self) -> bool:
+    def happened(self) -> bool:
         if time.monotonic() >= self.deadline:
             # A child's copy isn't renewed. If it just stopped, its parent would report success.
             self._scope.check_process()
             detail = f"{EXPIRED} ({self.trouble})" if self.trouble else EXPIRED
             self.happen("session_expired", detail)
         return super().is_set()
+
+    def is_set(self) -> bool:
+        return self.happened() or self._stops_this_thread()
+
+    def _stops_this_thread(self) -> bool:
+        """The thread's own grants are exempt, because their recipes would acquire them for ever."""
+        stopped = this_thread.stopped
+        if not stopped or threading.get_ident() in (self._acquirer, self.loop_thread):
+            return False
+        return stopped.is_set() or self.block_ended
 
     __bool__ = is_set  # or `if grant.lost` would always be true
 
@@ -59,8 +83,9 @@ class Loss(threading.Event):
             )
 
         end = math.inf if timeout is None else time.monotonic() + timeout
+        longest = LOOK_EVERY if this_thread.stopped else math.inf
         while not self.is_set() and (now := time.monotonic()) < end:
-            super().wait(min(end, self.deadline) - now)
+            super().wait(min(end, self.deadline, now + longest) - now)
         return self.is_set()
 
 
@@ -84,12 +109,18 @@ class Held:
 
     def _lost_error(self) -> GrantLostError:
         code, detail = self._loss.cause
+        if not code:
+            code, detail = "closed", "this call of to_thread was cancelled, or its block has ended"
         hint = "Stop the work that needs it, and acquire it again."
         return GrantLostError(code, f"lost {self._what}: {detail}", hint)
 
     def _log_loss(self) -> None:
         """Logs a loss, but not a stop that the program has asked for."""
-        if not self._scope.inherited() and self.lost and self._loss.cause[0] != "closed":
+        if (
+            not self._scope.inherited()
+            and self._loss.happened()
+            and self._loss.cause[0] != "closed"
+        ):
             log.warning("coord: %s", self._lost_error()._summary)
 
     def _finish(self) -> None:

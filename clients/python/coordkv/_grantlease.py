@@ -95,7 +95,7 @@ class GrantLease(Lease):
 
     def cancel(self) -> None:
         with self.mutex:
-            if self.held and not self.held.lost.is_set():
+            if self.held and not self.held._loss.happened():
                 self.held._loss.happen("closed", "its block has ended, or was told to stop")
             super().cancel()
             if self.idle.is_set():

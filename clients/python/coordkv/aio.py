@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from . import _client, _config, _watch
 from ._blocks import Blocks
-from ._bridge import Recipe, call_to_its_end, in_thread, run_to_its_end
+from ._bridge import Recipe, ThreadCall, call_to_its_end, in_thread
 from ._client import UNGUARDED
 from ._config import OnChange
 from ._errors import CoordError
@@ -45,11 +45,12 @@ _CALLS = 32  # at once, so that one `gather` can't use up the member's connectio
 
 
 async def to_thread(function: Callable[_P, _T], /, *args: _P.args, **kwargs: _P.kwargs) -> _T:
-    """Like asyncio.to_thread, but a cancellation waits for the function, which so keeps its grant.
+    """Like asyncio.to_thread, but a cancellation and the end of a block wait for the function.
 
-    Pass the grant as an argument, and check it before each step: a cancellation sets its `lost`.
+    Check the grant before each step: after either of them, that check fails in this thread.
     """
-    return await run_to_its_end(lambda: function(*args, **kwargs), [*args, *kwargs.values()])
+    name = getattr(function, "__qualname__", type(function).__name__)
+    return await ThreadCall(lambda: function(*args, **kwargs), name).run()
 
 
 class _Closing:

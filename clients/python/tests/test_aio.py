@@ -290,3 +290,121 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
         got = (running.cancelled(), waiting.cancelled(), skipped.called)
         self.assertEqual(got, (True, True, False))
         self.assertIn("the step has failed", logs.output[0])
+
+    async def pump(self, grant):
+        """Works in a thread until told to stop, and notes which leases are open at its end."""
+
+        def work():
+            loop.call_soon_threadsafe(self.working.set)
+            grant.lost.wait()
+            asyncio.run_coroutine_threadsafe(dawdle(), loop).result()
+            self.held_in_cleanup = set(self.leases)
+            grant.check()
+
+        async def dawdle():
+            for _ in range(20):
+                await asyncio.to_thread(int)
+
+        loop = asyncio.get_running_loop()
+        await coordkv.aio.to_thread(work)
+
+    async def expect_failure_under_each_grant(self, block):
+        """The block raises ValueError. Its thread must end first, and an item lose its attempt."""
+
+        async def lock():
+            async with self.aio.lock("l") as grant:
+                await block(grant)
+
+        def stop_worker():
+            loop.call_soon_threadsafe(task.cancel)
+            yield None
+
+        loop = asyncio.get_running_loop()
+        calls = [
+            lock,
+            lambda: self.aio.elect("e", block),
+            lambda: self.aio.once("j", block, every=1),
+        ]
+        for lease, call in enumerate(calls, 1):
+            self.working.clear()
+            with self.assertRaises(ValueError):
+                await call()
+            self.assertIn(lease, self.held_in_cleanup or ())
+        self.assertEqual(len(self.requests("/item/release?status=ValueError")), 1)
+
+        self.working.clear()
+        self.failures["/item/ack/fail"] = stop_worker()
+        with self.assertLogs("coordkv"):
+            task = asyncio.create_task(self.aio.work("q", block))
+            await asyncio.wait([task])
+        self.assertIn(4, self.held_in_cleanup)
+
+    async def test_block_stops_and_outlasts_the_threads_that_gather_leaves(self):
+        async def fail():
+            await self.working.wait()
+            raise ValueError
+
+        async def block(grant):
+            await asyncio.gather(self.pump(grant), fail())
+
+        await self.expect_failure_under_each_grant(block)
+
+    async def test_cancelled_to_thread_stops_only_its_own_function(self):
+        async def block(grant):
+            pumping = asyncio.create_task(self.pump(grant))
+            await self.working.wait()
+            pumping.cancel()  # as a timeout or a TaskGroup does
+            await asyncio.wait([pumping])
+            await coordkv.aio.to_thread(grant.check)
+            raise ValueError
+
+        await self.expect_failure_under_each_grant(block)
+
+    async def test_loss_after_a_cancelled_to_thread_cancels_the_block(self):
+        with self.assertRaisesRegex(coordkv.GrantLostError, "broken"):
+            async with self.aio.lock("l") as grant:
+                waiting = asyncio.create_task(coordkv.aio.to_thread(grant.lost.wait))
+                await asyncio.to_thread(int)
+                waiting.cancel()
+                await asyncio.wait([waiting])
+                grant._loss.happen("not_holder", "broken")
+                await asyncio.Future()
+
+    async def test_thread_that_begins_after_its_block_has_no_grant(self):
+        async def job(run):
+            late.append(asyncio.create_task(coordkv.aio.to_thread(run.check)))
+
+        def await_thread():
+            asyncio.run_coroutine_threadsafe(asyncio.wait(late), loop).result()
+            yield None
+
+        loop, late = asyncio.get_running_loop(), []
+        self.failures["/item/release"] = await_thread()
+        await self.aio.once("j", job, every=1)
+        self.assertIsInstance(late[0].exception(), coordkv.GrantLostError)
+
+    async def test_thread_that_does_not_stop_is_logged_and_outlasted_until_a_close(self):
+        def stubborn():
+            loop.call_soon_threadsafe(self.working.set)
+            proceed.wait()
+
+        async def lead(_):
+            threads.append(asyncio.create_task(coordkv.aio.to_thread(stubborn)))
+            await self.working.wait()
+
+        loop, proceed, threads = asyncio.get_running_loop(), threading.Event(), []
+        self.addCleanup(proceed.set)
+        warned = asyncio.Event()
+        warning = self.patch(mock.patch("coordkv._errors.log.warning"))
+        warning.side_effect = lambda *_: loop.call_soon_threadsafe(warned.set)
+
+        async with coordkv.aio.Client("a", grace=0) as client:
+            leader = asyncio.create_task(client.elect("e", lead))
+            await warned.wait()
+            self.assertIn("stubborn", str(warning.call_args))
+            self.assertEqual((leader.done(), self.leases), (False, {1}))
+
+        await leader
+        self.assertEqual(self.leases, set())
+        proceed.set()
+        await threads[0]
