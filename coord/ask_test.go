@@ -136,7 +136,8 @@ func TestAgain(t *testing.T) {
 
 // TestSameKey: a write whose answer is lost is sent again with the same key. The next write has another key.
 func TestSameKey(t *testing.T) {
-	lost, e := newEndpoint(t, good("{}"), hangUp), newEndpoint(t, trouble(504, op.OutcomeUnknown, op.Unknown), good(`{}`))
+	added := good(`{"counter":"x"}`)
+	lost, e := newEndpoint(t, added, hangUp), newEndpoint(t, trouble(504, op.OutcomeUnknown, op.Unknown), added)
 	c := newClient(t, lost.URL, e.URL)
 	add := func() {
 		if _, _, err := Ask(t.Context(), c, spec.AddToCounter, &spec.Addition{Named: spec.Named{Name: "x"}, Add: 1}); err != nil {
@@ -433,7 +434,7 @@ func TestProxyIsNamed(t *testing.T) {
 
 // A proxy may strip a member's headers, but its own page in JSON is no grant.
 func TestPageInJSONIsNoGrant(t *testing.T) {
-	for body, granted := range map[string]bool{`{"message":"maintenance"}`: false, `{}`: false, `{"lock":"a","token":7}`: true} {
+	for body, granted := range map[string]bool{`{"message":"maintenance"}`: false, `{}`: false, `{"lock":"a","token":"7"}`: true} {
 		c, err := New(WithEndpoints(newEndpoint(t, good(body)).URL))
 		if err != nil {
 			t.Fatal(err)

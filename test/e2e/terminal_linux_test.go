@@ -189,9 +189,7 @@ func playProgram(s *terminalScene, c *cluster, row terminalRow, event terminalEv
 	if next != "" && strings.HasSuffix(line, "cat") {
 		next = "0"
 	}
-	s.until("both shells read, so that a trap runs at once", func() bool {
-		return testenv.ProcessState(work) == "S" && testenv.ProcessState(s.pid("job")) == "S"
-	})
+	s.awaitReading()
 	event.play(s)
 
 	if event.normal {
@@ -286,35 +284,85 @@ func playWaiter(t *testing.T, c *cluster, row terminalRow, event terminalEvent, 
 	}
 }
 
-// TestTerminalBackgroundPrompt: a prompt in a background job suspends the job, and fg continues it.
-// If no shell is left to do that, the program gets a hang-up, and doesn't keep its lock.
+// TestTerminalBackgroundPrompt: a prompt in a background job waits for fg.
 func TestTerminalBackgroundPrompt(t *testing.T) {
 	testenv.Long(t)
 	testenv.NeedPrograms(t, "bash", "setsid", "stty")
 	t.Parallel()
 	c := startSteadyCluster(t, 1)
 
-	const lock = "coord lock a --ttl 2m --grace 1ms -- ./job"
-	s := startTerminalScene(t, c, "set -m; bash script & : ", "%s <job", lock, "PROMPT=yes")
-	s.until("the script is suspended", func() bool {
-		return testenv.ProcessState(s.pid("script")) == "T" && testenv.ProcessState(s.pid("command")) == "T"
-	})
-	s.press("wait; fg\n") // wait makes the shell notice the suspension
+	s := startTerminalScene(t, c, "bash script & :", "%s <job", "coord lock a --ttl 2m -- ./job", "PROMPT=yes")
+	s.until("the command says why it waits", func() bool { return strings.Contains(s.screen.String(), "waits for the terminal") })
+	s.press("fg\n")
 	s.await("asking")
 	s.press("sesame\n")
 	s.await("job")
+
 	s.signal("work", syscall.SIGKILL)
 	io.WriteString(s.end, "\n")
 	if code := s.await("next"); code != "0" || s.seen["password"] != "sesame" {
 		t.Errorf("the exit code is %s, and the password %q", code, s.seen["password"])
 	}
+}
 
-	s = startTerminalScene(t, c, "bash", `{ read go <&4; %s; echo "orphan $?" >&3; } & :`, lock, "PROMPT=yes")
-	s.await("prompt")
-	io.WriteString(s.end, "\n")
-	if code := s.await("orphan"); code != "129" {
-		t.Errorf("without a shell, the exit code is %s", code)
+// TestTerminalUnderTimeout: timeout(1) makes a process group, signals all of it, and ignores the
+// signals of a prompt.
+func TestTerminalUnderTimeout(t *testing.T) {
+	testenv.Long(t)
+	testenv.NeedPrograms(t, "bash", "setsid", "stty", "timeout")
+	t.Parallel()
+	c := startSteadyCluster(t, 1)
+
+	for _, test := range []struct {
+		name, streams, options, password string
+		play                             func(*terminalScene)
+		next                             string
+	}{
+		{"Ctrl-C", "%s >/dev/null", "", "", func(s *terminalScene) { s.press("\x03") }, ""},
+		{"SIGTERM", "%s >/dev/null", "", "", func(s *terminalScene) { syscall.Kill(-s.pid("script"), syscall.SIGTERM) }, ""},
+		{"time is over", "%s", "", "", ringAlarm, "124"},
+		{"time is over, with SIGINT", "%s", "-s INT", "", ringAlarm, "124"},
+		{"prompt", "%s <job", "", "sesame", ringAlarm, "124"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			command := fmt.Sprintf("coord lock a%s -- timeout %s 1h ./job", patientFlags, test.options)
+			s := startTerminalScene(t, c, "bash", test.streams, command, "PROMPT="+test.password)
+			if test.password != "" {
+				s.await("asking")
+				s.press(test.password + "\n")
+			}
+			s.awaitReading()
+			test.play(s)
+
+			s.await("stopping")
+			s.signal("work", syscall.SIGKILL)
+			s.checkSequel(test.next, false)
+		})
 	}
+}
+
+// ringAlarm ends the time of timeout(1), which leads the job's group.
+func ringAlarm(s *terminalScene) {
+	group, err := syscall.Getpgid(s.pid("job"))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	syscall.Kill(group, syscall.SIGALRM)
+}
+
+// TestTerminalEarlyPrompts: a program may ask before its supervisor is ready, and while a parallel
+// program has the terminal.
+func TestTerminalEarlyPrompts(t *testing.T) {
+	testenv.Long(t)
+	testenv.NeedPrograms(t, "bash", "xargs")
+	t.Parallel()
+	c := startSteadyCluster(t, 1)
+
+	const programs = 60
+	s := startTerminalScene(t, c, "bash", fmt.Sprintf("seq %d | %%s", programs), "xargs -P 2 -I % coord lock % --ttl 2m -- sh -c 'read x </dev/tty'")
+	s.await("command")
+	s.press(strings.Repeat("answer\n", programs))
+	s.checkSequel("0", false)
 }
 
 // TestTerminalInteractiveShell: for a shell under a lock, Ctrl-C only clears a line. Its exit code
@@ -327,8 +375,16 @@ func TestTerminalInteractiveShell(t *testing.T) {
 
 	s := startTerminalScene(t, c, "bash", "%s", "coord lock a --ttl 2m -- env PROMPT_COMMAND='echo inner $? >&3' bash --norc --noediting -i")
 	s.await("inner")
+
+	// A forwarded signal makes the supervisor look at the shell, as it does once a second.
+	s.press(fmt.Sprintf("trap 'kill $!' USR2; sleep 1000 & kill -USR2 %d; wait; echo looked >&3\n", s.pid("command")))
+	s.await("looked")
 	delete(s.seen, "inner")
-	s.until("the shell reads", func() bool { return strings.Count(s.screen.String(), "bash-") == 2 })
+	s.await("inner")
+	delete(s.seen, "inner")
+	s.until("the shell reads", func() bool {
+		return strings.HasSuffix(s.screen.String(), "# ") || strings.HasSuffix(s.screen.String(), "$ ")
+	})
 	s.press("\x03")
 	s.await("inner")
 

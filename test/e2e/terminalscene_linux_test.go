@@ -37,14 +37,15 @@ read end <&4
 // terminalScene is a user's interactive shell on a pseudo-terminal, and a script that runs in it.
 // Their processes report on descriptor 3, a line for each event.
 type terminalScene struct {
-	t      *testing.T
-	keys   *os.File
-	end    *os.File // a line ends the job normally
-	report *os.File
-	events *os.File
-	lines  *bufio.Scanner
-	seen   map[string]string // the rest of each line, by its first word
-	screen liveLog
+	t       *testing.T
+	command string
+	keys    *os.File
+	end     *os.File // a line ends the job normally
+	report  *os.File
+	events  *os.File
+	lines   *bufio.Scanner
+	seen    map[string]string // the rest of each line, by its first word
+	screen  liveLog
 }
 
 // startTerminalScene lets shell run a script. It has the command, in place of the %s of streams, and
@@ -65,7 +66,7 @@ func startTerminalScene(t *testing.T, c *cluster, shell, streams, command string
 	events, report := pipe(t)
 	ending, end := pipe(t)
 	never, _ := pipe(t)
-	s := &terminalScene{t: t, keys: keys, end: end, report: report, events: events, lines: bufio.NewScanner(events), seen: map[string]string{}}
+	s := &terminalScene{t: t, command: command, keys: keys, end: end, report: report, events: events, lines: bufio.NewScanner(events), seen: map[string]string{}}
 
 	user := exec.Command("bash", "--norc", "--noprofile", "--noediting", "+o", "history", "-i")
 	user.Dir, user.Stdin = dir, tty
@@ -167,6 +168,29 @@ func (s *terminalScene) until(what string, holds func() bool) {
 			s.t.Fatalf("never: %s", what)
 		}
 	}
+}
+
+// awaitReading waits until the job and its work read. A shell would delay a trap that is due before.
+// It also waits for the witness of each command, which starts just after the program.
+func (s *terminalScene) awaitReading() {
+	s.t.Helper()
+	s.until("both shells read", func() bool {
+		return testenv.ProcessState(s.pid("work")) == "S" && testenv.ProcessState(s.pid("job")) == "S"
+	})
+
+	session, _ := unix.Getsid(s.pid("job"))
+	s.until("each command has its witness", func() bool {
+		missing := strings.Count(s.command, "coord ")
+		files, _ := filepath.Glob("/proc/[0-9]*/cmdline")
+		for _, file := range files {
+			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(file)))
+			if sid, _ := unix.Getsid(pid); sid == session {
+				args, _ := os.ReadFile(file)
+				missing -= strings.Count(string(args), "signal-witness")
+			}
+		}
+		return missing == 0
+	})
 }
 
 // checkSequel waits for the end of the command and the script. It checks the exit code with which

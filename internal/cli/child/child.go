@@ -10,7 +10,7 @@
 // # Guarantees
 //
 //   - The program runs in its own process group, without a shell, with the caller's open files. Between
-//     it and this process is a supervisor: a second process of this binary. A shell in the group reports its signals.
+//     it and this process is a supervisor: a second process of this binary. An idle shell in the group shows its signals.
 //   - After Start, the signals SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2 that this process receives are
 //     sent to the group instead, except for Reload. Signals that were ignored when this process started (nohup) remain
 //     ignored in both.
@@ -34,8 +34,8 @@
 // Processes of another user (sudo, setuid) can't be signalled: Wait stops waiting for them after ten seconds. If the
 // supervisor is killed by SIGKILL, the group is killed, but not processes that have left it: Wait gives them the grace
 // period. If this process is killed at the same time, only the program itself is killed. On other systems than Linux,
-// only processes in the group are found, and none if the supervisor and this process are killed together. There, an
-// interrupt counts even if the program ignores it.
+// only processes in the group are found, and none if the supervisor and this process are killed together. There, a
+// Ctrl-C that the program catches goes unnoticed.
 //
 // # Windows
 //

@@ -3,6 +3,7 @@
 package child
 
 import (
+	"fmt"
 	"os"
 	"os/signal"
 	"syscall"
@@ -21,7 +22,7 @@ func (p *Process) receiveSignals() {
 			signal.Notify(p.signals, s)
 		}
 	}
-	if p.terminal != nil {
+	if p.foreground {
 		signal.Notify(p.signals, syscall.SIGCONT)
 	}
 }
@@ -62,8 +63,8 @@ func (p *Process) forward(grace, drain time.Duration, instead func(*Process)) {
 		}
 	}
 
-	var turn chan<- struct{}       // terminalTurn, while the program waits for it
-	var unanswered <-chan struct{} // see lend
+	var retry <-chan time.Time // while the program waits for the terminal
+	tries := 0
 	for {
 		select {
 		case s := <-p.signals:
@@ -73,69 +74,55 @@ func (p *Process) forward(grace, drain time.Duration, instead func(*Process)) {
 				told, drained = s, time.After(drain)
 			case stops && drained != nil:
 				endDrain(s) // the second signal is forwarded instead of the first
-			case s == syscall.SIGCONT:
-				unanswered = nil
-				if p.foreground {
-					p.terminal.giveTo(p.pid)
-				}
-				fallthrough // a program that still lacks the terminal asks again
+			case s == syscall.SIGCONT && !p.terminal.giveTo(p.pid): // it stays in the background
 			default:
 				p.Signal(s.(syscall.Signal))
 			}
 		case <-drained:
 			endDrain(told)
 
-		case turn <- struct{}{}:
-			turn, p.borrowed = nil, true
-			unanswered = p.lend()
-		case <-unanswered: // as the kernel does with a suspended job that has lost its shell
-			unanswered = nil
-			p.Signal(syscall.SIGHUP)
-
+		case <-retry:
+			tries++
+			retry = p.lend(tries)
 		case r := <-reports:
-			switch {
-			case !r.NeedsTerminal:
+			if !r.NeedsTerminal {
 				p.last = r
 				p.leave()
 				p.finish()
 				return
-			case p.foreground || p.borrowed:
-				unanswered = p.lend()
-			case p.terminal != nil:
-				turn = terminalTurn
+			}
+			if p.terminal != nil && retry == nil {
+				tries = 0
+				retry = p.lend(tries)
 			}
 		}
 	}
 }
 
-// lend gives the terminal to the program, which is suspended until it has it.
+// lend gives the terminal to the program, which is suspended until it has it. If this process isn't
+// in the foreground itself, lend returns when to try again: a shell's fg sends no signal.
 //
-// If this process is in the background itself, it suspends its own group. That asks the shell, or an
-// outer command, for the terminal, and SIGCONT is their answer. But the kernel doesn't suspend a
-// group that has no shell. The returned channel is closed once this process has run on for a second.
-func (p *Process) lend() (unanswered <-chan struct{}) {
-	if p.terminal.giveTo(p.pid) {
+// This process doesn't suspend itself, as other background jobs would. It would lose its session,
+// and stop a worker's other jobs. And if a parallel program has the terminal, the shell would take
+// it back in the middle of a password.
+func (p *Process) lend(tries int) (retry <-chan time.Time) {
+	given := p.terminal.giveTo(p.pid)
+	if given || p.terminal.front() == 0 { // after a hang-up, the program gets an error
+		p.borrowed = p.borrowed || given
 		p.Signal(syscall.SIGCONT)
 		return nil
 	}
-	syscall.Kill(0, syscall.SIGTTIN)
 
-	ran := make(chan struct{})
-	go func() {
-		for range 10 { // one timer would count the time of the suspension
-			time.Sleep(100 * time.Millisecond)
-		}
-		close(ran)
-	}()
-	return ran
+	askOuterCommand()
+	if tries == 10 {
+		p.terminal.note(fmt.Sprintf("coord: process %d waits for the terminal; bring its job to the foreground, or stop it", p.pid))
+	}
+	return time.After(100 * time.Millisecond)
 }
 
 // finish takes the terminal back, and stops receiving signals.
 func (p *Process) finish() {
 	hadTerminal := (p.foreground || p.borrowed) && p.terminal.takeBack(p.pid)
-	if p.borrowed {
-		<-terminalTurn
-	}
 
 	// The calling script has missed this Ctrl-C. It gets it only now, because its end would return
 	// the terminal to the user's shell while the program still cleans up.

@@ -10,69 +10,119 @@ import (
 // interrupts are the signals that ask a program to end.
 var interrupts = []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM}
 
+// timedOut is the exit code of timeout(1), which sends its signal to its whole group.
+const timedOut = 124
+
 // interruption is what the supervisor knows of the interrupts that the program has received.
 //
 // A process in its own session may be a daemon, or a job that su has started. Only the program's end
 // tells them apart: after an interrupt, such a process is unfinished work that needs the grant.
 type interruption struct {
-	unmatched [syscall.SIGTERM + 1]int  // seen by the witness, and not yet matched with an order
-	forwarded [syscall.SIGTERM + 1]bool // by the supervisor
-	received  [syscall.SIGTERM + 1]bool // in any way, and not ignored by the program
+	// ignored is from the last look. After a signal it would be too late to read it, because many
+	// handlers begin by ignoring that signal.
+	ignored signalSet
+
+	witness int // process id, or 0; see startWitness
+
+	witnessed signalSet // pending in the witness at the last look
+	forwarded signalSet // by the supervisor
+	received  signalSet // in any way
+	heeded    signalSet // received while the program didn't ignore it
 }
 
-// witnessed records interrupts of the program's group.
-func (s *supervisor) witnessed(signals ...syscall.Signal) {
-	for _, sig := range signals {
-		if !slices.Contains(interrupts, sig) {
-			continue
-		}
-		s.unmatched[sig]++
-		if !s.forwarded[sig] { // forward has recorded it, while the program still ran
+// look records what the program's group has received since the last call.
+func (s *supervisor) look() {
+	pending, shown := signalMask(s.witness, "ShdPnd")
+	if !shown { // as under gVisor
+		s.endWitness()
+	}
+
+	for _, sig := range interrupts {
+		if pending.has(sig) && !s.witnessed.has(sig) {
 			s.receive(sig)
 		}
 	}
+	s.witnessed = pending
+
+	if ignored, alive := signalMask(s.pid, "SigIgn"); alive && !s.exited {
+		s.ignored = ignored
+	}
+}
+
+// endWitness reaps the witness too, because process 1 of a container may never do that.
+func (s *supervisor) endWitness() {
+	if s.witness != 0 {
+		syscall.Kill(s.witness, syscall.SIGKILL)
+		syscall.Wait4(s.witness, nil, 0, nil)
+	}
+	s.witness, s.witnessed = 0, 0
 }
 
 func (s *supervisor) receive(sig syscall.Signal) {
 	// An interactive shell ignores Ctrl-Z. For such a program, Ctrl-C only clears a line.
-	ignored, _ := signalMask(s.pid, "SigIgn")
-	if !ignored.has(sig) && !(sig == syscall.SIGINT && ignored.has(syscall.SIGTSTP)) {
-		s.received[sig] = true
+	now, _ := signalMask(s.pid, "SigIgn")
+	if sig == syscall.SIGINT && (now | s.ignored).has(syscall.SIGTSTP) {
+		return
+	}
+
+	// A SIGTERM from within the group may be a script's cleanup by "kill 0".
+	own := sig == syscall.SIGTERM && !s.forwarded.has(sig)
+	s.received.add(sig)
+	if !own && !s.ignored.has(sig) {
+		s.heeded.add(sig)
 	}
 }
 
-// forward passes a signal of the caller on to the program's group.
+// forward passes a signal of the caller on to the program.
 func (s *supervisor) forward(sig syscall.Signal) {
 	if !slices.Contains(interrupts, sig) {
 		s.send(sig)
 		return
 	}
-	s.forwarded[sig] = true
+
+	s.look()
+	typed := s.together && s.wasTyped(sig)
+	s.forwarded.add(sig)
 	s.receive(sig)
 
-	// In the caller's group, the program has already received what was sent to the whole group.
-	// Many programs take a second signal as the order to skip their cleanup.
-	if s.together {
-		s.witnessed(s.witness.catchUp()...)
-		if s.unmatched[sig] > 0 {
-			s.unmatched[sig]--
-			return
-		}
+	if typed { // many programs would take a second signal as the order to skip their cleanup
+		syscall.Kill(-s.pid, sig) // only if the program has left the group, as timeout(1) does
+		return
 	}
-
 	s.send(sig)
 	s.send(syscall.SIGCONT) // a suspended process wouldn't receive it
 }
 
-// interrupted reports whether the program, which has exited, didn't come to a normal end.
-func (s *supervisor) interrupted() bool {
-	// A SIGTERM from within the group may be that of timeout(1), or a script's cleanup by "kill 0".
-	terminated := s.received[syscall.SIGTERM] && (s.forwarded[syscall.SIGTERM] || s.status.ExitStatus() != 0)
-	return terminated || s.status.Signaled() ||
-		s.received[syscall.SIGINT] || s.received[syscall.SIGHUP] || s.received[syscall.SIGQUIT]
+// wasTyped reports whether the terminal has sent sig to the caller's whole group. Without a witness,
+// that is the likelier source.
+func (s *supervisor) wasTyped(sig syscall.Signal) bool {
+	if sig != syscall.SIGINT && sig != syscall.SIGQUIT {
+		return false
+	}
+	if !s.witnessed.has(sig) {
+		return s.witness == 0
+	}
+
+	// A pending signal stays, so only a new witness can show the next one.
+	if group, _ := syscall.Getpgid(s.witness); group > 0 {
+		s.endWitness()
+		s.witness = startWitness(group)
+	}
+	return true
 }
 
-// gotCtrlC reports whether the program, which has exited, got a SIGINT that the caller didn't send.
+// endedBy reports whether this interrupt may have cut the program short. It must have exited.
+func (s *supervisor) endedBy(sig syscall.Signal) bool {
+	return s.heeded.has(sig) || (s.received.has(sig) && s.status != 0)
+}
+
+// interrupted reports whether the program didn't come to a normal end. SIGPIPE only says that
+// nobody reads its output any more.
+func (s *supervisor) interrupted() bool {
+	return slices.ContainsFunc(interrupts, s.endedBy) || (s.status.Signaled() && s.status.Signal() != syscall.SIGPIPE)
+}
+
+// gotCtrlC reports whether the program's group got a SIGINT that the caller didn't send.
 func (s *supervisor) gotCtrlC() bool {
-	return !s.forwarded[syscall.SIGINT] && (s.received[syscall.SIGINT] || s.status.Signal() == syscall.SIGINT)
+	return s.endedBy(syscall.SIGINT) && !s.forwarded.has(syscall.SIGINT) && s.status.ExitStatus() != timedOut
 }

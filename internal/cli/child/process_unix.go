@@ -30,7 +30,7 @@ type Process struct {
 	// Only forward changes these after the start.
 	terminal   *terminal // nil without one, and if the program is in this process group
 	foreground bool      // the program has the terminal from its start
-	borrowed   bool      // it has asked for the terminal, and has terminalTurn
+	borrowed   bool      // it has got the terminal by asking
 
 	mu     sync.Mutex
 	out    *json.Encoder
@@ -62,7 +62,7 @@ func Start(c Command) (*Process, error) {
 	err := p.supervise(&c, together)
 	if err == nil {
 		err = p.startProgram(&plan{
-			Path: program.Path, Args: bytesOf(program.Args), Env: bytesOf(program.Environ()), Terminal: p.foreground, Together: together, Grace: c.Grace,
+			Path: program.Path, Args: bytesOf(program.Args), Env: bytesOf(program.Environ()), Terminal: p.foreground, Lends: p.terminal.inFront(), Together: together, Grace: c.Grace,
 			Until: until, Reserve: c.Reserve, Reload: c.Reload, SecretName: c.SecretName, Secret: c.Secret,
 		})
 	}
@@ -191,6 +191,8 @@ func (p *Process) Unprepared(s syscall.Signal) bool {
 type signalSet uint64
 
 func (set signalSet) has(s syscall.Signal) bool { return set&(1<<(s-1)) != 0 }
+
+func (set *signalSet) add(s syscall.Signal) { *set |= 1 << (s - 1) }
 
 // signalMask returns a set of signals from the status of a process, if the system shows that.
 func signalMask(pid int, name string) (set signalSet, known bool) {

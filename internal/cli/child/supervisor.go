@@ -30,6 +30,7 @@ type plan struct {
 	Path      string
 	Args, Env [][]byte
 	Terminal  bool // standard input is a terminal, and the program is put in its foreground
+	Lends     bool // the caller has the terminal, and lends it if the program asks
 	Together  bool // the program stays in the caller's process group
 	Grace     time.Duration
 	Until     time.Duration // deadline by clock, or 0
@@ -76,6 +77,7 @@ const (
 func init() {
 	if os.Args[0] == supervisorName {
 		fd, _ := strconv.Atoi(os.Getenv(controlVariable))
+		fd = max(fd, 3) // a caller of release 0.9, whose file has been replaced, sets no variable
 		syscall.CloseOnExec(fd)
 		supervise(os.NewFile(uintptr(fd), "control"))
 		os.Exit(0)
@@ -91,9 +93,9 @@ type supervisor struct {
 	reload  syscall.Signal
 	out     *json.Encoder
 
-	together bool // see plan
-	witness  witness
-	asked    bool // NeedsTerminal was reported, and the program hasn't been continued since
+	together  bool           // see plan
+	innerAsks chan os.Signal // see askOuterCommand
+	asked     bool           // NeedsTerminal was reported, and the program hasn't been continued since
 	interruption
 
 	why    endReason
@@ -115,13 +117,13 @@ func supervise(control *os.File) {
 			signal.Notify(make(chan os.Signal, 1), s)
 		}
 	}
-	if !p.Together {
-		// A shell ignores these in $(...). A program that inherited that couldn't ask for the terminal.
+	if p.Lends { // a shell ignores these in $(...), and a program that inherited that couldn't ask
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGTTIN, syscall.SIGTTOU)
 	}
 
 	s := &supervisor{grace: p.Grace, until: p.Until, reserve: p.Reserve, reload: p.Reload, out: out, together: p.Together}
-	defer s.witness.end()
+	s.innerAsks = make(chan os.Signal, 1)
+	defer s.endWitness()
 	r := s.start(&p)
 	out.Encode(&r)
 	if r.Pid == 0 {
@@ -173,6 +175,7 @@ func (s *supervisor) start(p *plan) report {
 		return report{Problem: err.Error()}
 	}
 	s.pid = pid
+	signal.Notify(s.innerAsks, syscall.SIGTTIN) // only now, or the program wouldn't inherit that it is ignored
 
 	group := pid
 	if p.Together {
@@ -233,8 +236,14 @@ const (
 
 // run returns when no process of the program is left.
 func (s *supervisor) run(orders <-chan order, children <-chan childState) {
-	look := 2 * time.Millisecond // time until the next search for processes
+	pause := 2 * time.Millisecond // time until the next search for processes
 	for {
+		// The program itself may ignore the signals of a prompt, as timeout(1) does. SIGCONT discards them.
+		s.look()
+		if s.witnessed.has(syscall.SIGTTIN) || s.witnessed.has(syscall.SIGTTOU) {
+			s.suspended(syscall.SIGTTIN)
+		}
+
 		wait := clockInterval
 		now := clock()
 		if !s.ends && s.until > 0 {
@@ -255,8 +264,8 @@ func (s *supervisor) run(orders <-chan order, children <-chan childState) {
 			if now >= s.deadline() {
 				s.signal(left, syscall.SIGKILL)
 			}
-			look = min(2*look, 100*time.Millisecond)
-			wait = look
+			pause = min(2*pause, 100*time.Millisecond)
+			wait = pause
 		}
 		timer := time.NewTimer(wait)
 		select {
@@ -276,11 +285,8 @@ func (s *supervisor) run(orders <-chan order, children <-chan childState) {
 				return
 			}
 			s.childChanged(c)
-		case sig, ok := <-s.witness.reports:
-			if !ok {
-				s.witness.reports = nil
-			}
-			s.witnessed(sig)
+		case <-s.innerAsks:
+			s.suspended(syscall.SIGTTIN)
 		case <-timer.C:
 		}
 		timer.Stop()
@@ -313,15 +319,18 @@ func (s *supervisor) deadline() time.Duration {
 // childChanged handles a change of a child's state.
 func (s *supervisor) childChanged(c childState) {
 	switch {
-	case c.pid != s.pid && c.pid != s.witness.pid:
+	case c.pid == s.witness && !c.status.Stopped():
+		s.witness = 0
+	case c.pid != s.pid:
 	case c.status.Stopped():
 		s.suspended(c.status.StopSignal())
-	case c.pid == s.witness.pid: // a signal has ended it, perhaps before it had set its traps
-		s.witness.pid = 0
-		s.witnessed(c.status.Signal())
 	default:
-		s.witnessed(s.witness.catchUp()...)
-		s.witness.end()
+		s.look()
+		if s.witness == 0 && c.status.Signal() == syscall.SIGINT { // most likely Ctrl-C
+			s.receive(syscall.SIGINT)
+		}
+		s.endWitness()
+
 		s.exited, s.status = true, c.status
 		s.end(byItself, clock()+s.grace)
 	}
@@ -367,7 +376,7 @@ func (s *supervisor) signal(left []process, sig syscall.Signal) {
 	for _, p := range left {
 		if p.group == s.pid {
 			group = true
-		} else if p.pid != s.witness.pid { // it must see only what its whole group receives
+		} else if p.pid != s.witness { // it must see only what its whole group receives
 			syscall.Kill(p.pid, sig)
 		}
 	}

@@ -22,6 +22,14 @@ const keepsOrphans = true
 // adoptOrphans makes the supervisor the parent of orphans, instead of process 1.
 func adoptOrphans() { unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }
 
+// askOuterCommand asks for the terminal, if this process is in the group of another command's program.
+func askOuterCommand() {
+	parent := readStatus(strconv.Itoa(unix.Getpgrp())).parent
+	if args, _ := os.ReadFile("/proc/" + strconv.Itoa(parent) + "/cmdline"); strings.HasPrefix(string(args), supervisorName+"\x00") {
+		syscall.Kill(parent, syscall.SIGTTIN)
+	}
+}
+
 // clock returns the time since the machine started, including sleep. It is the same for all processes.
 func clock() time.Duration {
 	var t unix.Timespec

@@ -16,6 +16,10 @@ const keepsOrphans = false
 
 func adoptOrphans() {}
 
+func startWitness(int) int { return 0 }
+
+func askOuterCommand() {}
+
 func clock() time.Duration {
 	var t unix.Timespec
 	unix.ClockGettime(unix.CLOCK_MONOTONIC, &t)

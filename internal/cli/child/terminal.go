@@ -15,10 +15,6 @@ import (
 // terminal is the controlling terminal of this process.
 type terminal struct{ fd int }
 
-// terminalTurn has an element while a program has the terminal because it has asked for it. The
-// parallel programs of a worker thus prompt one after the other.
-var terminalTurn = make(chan struct{}, 1)
-
 // terminalOf returns the terminal in whose foreground a program with these streams is put. It returns nil if there is
 // none, and in a pipeline, where the other programs need the terminal.
 func terminalOf(in io.Reader, out io.Writer) *terminal {
@@ -36,7 +32,7 @@ func terminalOf(in io.Reader, out io.Writer) *terminal {
 
 // controllingTerminal returns nil if there is none, or if terminalOf would refuse its group.
 var controllingTerminal = sync.OnceValue(func() *terminal {
-	fd, err := unix.Open("/dev/tty", unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	fd, err := unix.Open("/dev/tty", unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err != nil || unix.Getpgrp() == 0 {
 		return nil
 	}
@@ -52,6 +48,16 @@ func isTerminal(f *os.File) bool {
 func (t *terminal) front() int {
 	group, _ := unix.IoctlGetInt(t.fd, unix.TIOCGPGRP)
 	return group
+}
+
+// inFront reports whether this process is in the foreground. t may be nil.
+func (t *terminal) inFront() bool { return t != nil && t.front() == unix.Getpgrp() }
+
+// note prints a line on the terminal, also from the background.
+func (t *terminal) note(line string) {
+	signal.Ignore(syscall.SIGTTOU)
+	defer signal.Reset(syscall.SIGTTOU)
+	unix.Write(t.fd, []byte(line+"\n"))
 }
 
 // giveTo puts a process group in the foreground if this process is there. It reports whether the

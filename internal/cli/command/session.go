@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -43,7 +44,7 @@ func (a *Invocation) InSessions(ctx context.Context, name string, ttl time.Durat
 		limited, cancel := a.parting(ctx)
 		defer cancel()
 		if err := s.Close(limited); err != nil {
-			a.Note("couldn't close the session, which expires within %s: %s", s.TTL(), Reason(err))
+			a.Note("couldn't close the session, which expires within %s: %s", s.TTL(), partingReason(err))
 		}
 		done = true
 		stop(nil) // or Run would begin again if the session was lost
@@ -69,6 +70,14 @@ func (a *Invocation) parting(ctx context.Context) (context.Context, context.Canc
 		}
 	})
 	return limited, func() { stop(); cancel() }
+}
+
+// partingReason is Reason for a call with the context of parting.
+func partingReason(err error) string {
+	if errors.Is(err, context.Canceled) {
+		return "no member has answered, and an interrupted command doesn't wait"
+	}
+	return Reason(err)
 }
 
 // SessionID returns the session from the flag or the environment. Its secret comes only from the environment, because

@@ -42,7 +42,7 @@ run; 124 (or that of -E) if the wait for %[1]s ended without success; 123 if %[1
 const WrapperEnv = `
 The program runs without a shell, in its own process group. coord forwards SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1
 and SIGUSR2 to the group. After the program has ended, coord stops the processes that it has left behind. Daemons
-stay, unless the program was interrupted. Ctrl-C also ends the script that has called coord.
+(from setsid, not nohup) stay, unless the program was interrupted. Ctrl-C also ends the script that has called coord.
 
 If %[1]s is lost, the program and its children get SIGTERM and, after --grace, SIGKILL. By then, another client may
 already have taken its place. If no member can be reached, or if this command is killed or suspended, the program is
@@ -431,7 +431,7 @@ func (w *WrapFlags) RunProgram(ctx context.Context, a *Invocation, s *coord.Sess
 		return lost(t, args[0], r, gone)
 	}
 	if gone != nil {
-		a.Note("%s could not be given back, and expires: %v", t.What, gone)
+		a.Note("%s could not be given back, and is free when its session ends: %s", t.What, partingReason(gone))
 	}
 	if r.Code != 0 {
 		return &Error{Child: true, Silent: true, Code: r.Code, Err: fmt.Errorf("%s failed", args[0])}
@@ -501,7 +501,7 @@ func lost(t Hold, program string, r child.Result, gone error) error {
 	e := &Error{Child: true, Code: ExitLost, Next: t.See}
 	reason := r.Reason
 	if reason == nil {
-		e.Err = fmt.Errorf("%s was lost just before %s ended, with status %d", t.What, program, r.Code)
+		e.Err = fmt.Errorf("%s has ended with status %d, but %s was lost before the cluster confirmed that", program, r.Code, t.What)
 		reason = gone
 	} else {
 		e.Err = fmt.Errorf("%s was lost while %s ran, which was stopped, with status %d", t.What, program, r.Code)
