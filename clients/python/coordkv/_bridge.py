@@ -68,7 +68,7 @@ class ThreadCall(Generic[T]):
     def __init__(self, function: Callable[[], T], name: str) -> None:
         self._function, self._name = function, name
         self._blocks = [block for block in Block._entered.get() if block._task]
-        self._stopped = threading.Event()
+        self._stopped, self._expected = threading.Event(), False
         self._outcome: futures.Future[T] = futures.Future()  # decides between start and cancel
         self._loop = asyncio.get_running_loop()
 
@@ -83,7 +83,8 @@ class ThreadCall(Generic[T]):
         running.add_done_callback(lambda _: self._outcome.cancel())  # if the pool has dropped it
         for block in self._blocks:
             block.threads.add(self)
-        self._outcome.add_done_callback(self._leave_blocks)
+        this = weakref.ref(self)  # a cycle would keep the arguments and the result until a GC
+        self._outcome.add_done_callback(lambda _: ThreadCall._leave_blocks(this()))
 
         try:
             await _Until(running, cancel)
@@ -101,23 +102,30 @@ class ThreadCall(Generic[T]):
             _settle(self._outcome, self._function)
             this_thread.stopped = None
 
-    def _leave_blocks(self, _: object) -> None:
-        for block in self._blocks:
-            block.threads.discard(self)
-            block.wake.set()
+    @staticmethod
+    def _leave_blocks(call: ThreadCall[Any] | None) -> None:
+        if call:  # otherwise no block has it
+            for block in call._blocks:
+                block.threads.discard(call)
+                block.wake.set()
 
     def stop(self) -> None:
         """Makes the function's checks fail. Any thread may call this."""
-        if self._stopped.is_set():
+        self._stopped.set()
+        self.expect_end()
+
+    def expect_end(self) -> None:
+        """Logs a warning if the function outlasts the grace."""
+        if self._expected:
             return
 
-        self._stopped.set()
+        self._expected = True
         grace = min((block.lease.transport.grace for block in self._blocks), default=USUAL_GRACE)
         with suppress(RuntimeError):  # the loop is closed
             self._loop.call_soon_threadsafe(self._loop.call_later, grace, self._warn, grace)
 
     def _warn(self, grace: float) -> None:
-        if not self._outcome.done():
+        if self._outcome.running():
             text = "coord: still waiting for %s, which to_thread told to stop %g s ago"
             log.warning(text, self._name, grace)
 
@@ -249,7 +257,7 @@ class Block:
         """
         while self.threads and not self.lease.renewals.cancelled.is_set():
             for thread in self.threads.copy():
-                thread.stop()
+                thread.expect_end()  # only this grant's check fails; others are still held
             self.wake.wait(CANCEL_EVERY)
             self.wake.clear()
 
@@ -349,9 +357,11 @@ class Recipe(Generic[T]):
         while self._block and self._block.threads and not self.ended.done():
             await asyncio.wait([self.ended], timeout=CANCEL_EVERY)
 
-        await asyncio.wait([self.ended], timeout=RELEASE_WAIT)
-        if self._block and self._block.lease.owes_result():
-            await asyncio.wait([self.ended])
+        try:
+            await asyncio.wait([self.ended], timeout=RELEASE_WAIT)
+        finally:  # after a gather, asyncio.run cancels once more
+            if self._block and self._block.lease.owes_result() and not self.ended.done():
+                await _Until(self.ended, lambda: None)
 
 
 def _ungrouped(error: BaseException) -> BaseException:

@@ -38,7 +38,7 @@ class Loss(threading.Event):
     def __init__(self, scope: Scope) -> None:
         super().__init__()
         self._scope = scope
-        self._acquirer = threading.get_ident()
+        self._acquirer = this_thread.stopped  # of the call, because the pool reuses threads
 
     def happen(self, code: str, detail: str) -> None:
         if not super().is_set():
@@ -69,7 +69,7 @@ class Loss(threading.Event):
     def _stops_this_thread(self) -> bool:
         """The thread's own grants are exempt, because their recipes would acquire them for ever."""
         stopped = this_thread.stopped
-        if not stopped or threading.get_ident() in (self._acquirer, self.loop_thread):
+        if not stopped or stopped is self._acquirer or threading.get_ident() == self.loop_thread:
             return False
         return stopped.is_set() or self.block_ended
 

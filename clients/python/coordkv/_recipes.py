@@ -214,7 +214,12 @@ def _is_orderly(error: BaseException) -> bool:
         return from_signal_handler(error, signal.SIGTERM)
     if isinstance(error, SystemExit):
         earlier = error.__context__
-        return from_signal_handler(error) or (earlier is not None and _is_orderly(earlier))
+        if from_signal_handler(error):
+            return True
+        stops = (signal.SIGTERM, signal.SIGINT)  # a handler may raise the program's own exception
+        return earlier is not None and (
+            _is_orderly(earlier) or any(from_signal_handler(earlier, stop) for stop in stops)
+        )
     return isinstance(error, KeyboardInterrupt) or type(error).__name__ == "GreenletExit"
 
 

@@ -1,9 +1,11 @@
 import asyncio
 import contextvars
+import gc
 import inspect
 import itertools
 import threading
 import unittest
+import weakref
 from concurrent import futures
 from contextlib import suppress
 from unittest import mock
@@ -106,8 +108,9 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
 
     async def test_cancelled_call_waits_for_the_result_of_its_finished_job(self):
         def cancel_and_fail():
-            loop.call_soon_threadsafe(worker.cancel)
-            yield from (unreachable("down") for _ in range(3))
+            for _ in range(3):  # asyncio.run cancels again what a gather has left
+                loop.call_soon_threadsafe(worker.cancel)
+                yield unreachable("down")
 
         loop, self.failures["/item/ack"] = asyncio.get_running_loop(), cancel_and_fail()
         self.patch(mock.patch("coordkv._bridge.RELEASE_WAIT", 0))
@@ -359,6 +362,43 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
             raise ValueError
 
         await self.expect_failure_under_each_grant(block)
+
+    async def test_end_of_an_inner_lock_leaves_a_thread_its_outer_grant(self):
+        def step(run, inner):
+            inner.lost.wait()
+            stopped.append(run.lost.is_set())
+
+        async def job(run):
+            async with self.aio.lock("l") as inner:
+                task = asyncio.create_task(coordkv.aio.to_thread(step, run, inner))
+                await asyncio.to_thread(int)
+            await task
+
+        stopped = []
+        await self.aio.once("j", job, every=1)
+        self.assertEqual(stopped, [False])
+
+    async def test_to_thread_keeps_no_result_until_a_collection(self):
+        self.addCleanup(gc.enable)
+        gc.disable()
+        freed = threading.Event()
+        weakref.finalize(await coordkv.aio.to_thread(set), freed.set)
+        self.assertTrue(await asyncio.to_thread(freed.wait, 60))
+
+    async def test_later_call_in_the_same_thread_is_stopped_too(self):
+        asyncio.get_running_loop().set_default_executor(futures.ThreadPoolExecutor(1))
+        lock = self.client.lock("l")
+        grant = await coordkv.aio.to_thread(lock.__enter__)
+        self.addCleanup(lock.__exit__, None, None, None)
+
+        def work():
+            loop.call_soon_threadsafe(task.cancel)
+            stopped.append(grant.lost.wait(30))
+
+        loop, stopped = asyncio.get_running_loop(), []
+        task = asyncio.create_task(coordkv.aio.to_thread(work))
+        await asyncio.wait([task])
+        self.assertEqual(stopped, [True])
 
     async def test_loss_after_a_cancelled_to_thread_cancels_the_block(self):
         with self.assertRaisesRegex(coordkv.GrantLostError, "broken"):

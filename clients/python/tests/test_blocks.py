@@ -157,7 +157,7 @@ class BlocksTest(FakeCluster):
         def job(_):
             try:
                 signal.raise_signal(number)
-            except KeyboardInterrupt:
+            except (KeyboardInterrupt, LookupError):
                 sys.exit()
 
         class Server:
@@ -170,6 +170,7 @@ class BlocksTest(FakeCluster):
 
         for number, handler, keeps in [
             (signal.SIGTERM, tidy, True),
+            (signal.SIGTERM, lambda *_: {}["the program's own exception"], True),
             (signal.SIGTERM, lambda *_: sys.exit(), True),
             (signal.SIGTERM, lambda number, frame: sys.exit((lambda: number)()), True),
             (signal.SIGTERM, Server().stop, True),
