@@ -322,6 +322,8 @@ func TestTerminalUnderTimeout(t *testing.T) {
 		{"SIGTERM", "%s >/dev/null", "", "", func(s *terminalScene) { syscall.Kill(-s.pid("script"), syscall.SIGTERM) }, ""},
 		{"time is over", "%s", "", "", ringAlarm, "124"},
 		{"time is over, with SIGINT", "%s", "-s INT", "", ringAlarm, "124"},
+		{"time is over, with the job's status", "%s", "-s INT --preserve-status", "", ringAlarm, "130"},
+		{"time is over, in a pipeline", "%s >/dev/null", "", "", ringAlarm, "124"},
 		{"prompt", "%s <job", "", "sesame", ringAlarm, "124"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -3,6 +3,7 @@
 package child
 
 import (
+	"os"
 	"slices"
 	"syscall"
 )
@@ -10,7 +11,7 @@ import (
 // interrupts are the signals that ask a program to end.
 var interrupts = []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM}
 
-// timedOut is the exit code of timeout(1), which sends its signal to its whole group.
+// timedOut is the exit code of timeout(1) after it has interrupted its own program.
 const timedOut = 124
 
 // interruption is what the supervisor knows of the interrupts that the program has received.
@@ -22,7 +23,8 @@ type interruption struct {
 	// handlers begin by ignoring that signal.
 	ignored signalSet
 
-	witness int // process id, or 0; see startWitness
+	witness   int  // process id, or 0; see startWitness
+	isTimeout bool // the program is timeout(1), which sends its signal to its whole group
 
 	witnessed signalSet // pending in the witness at the last look
 	forwarded signalSet // by the supervisor
@@ -59,9 +61,7 @@ func (s *supervisor) endWitness() {
 }
 
 func (s *supervisor) receive(sig syscall.Signal) {
-	// An interactive shell ignores Ctrl-Z. For such a program, Ctrl-C only clears a line.
-	now, _ := signalMask(s.pid, "SigIgn")
-	if sig == syscall.SIGINT && (now | s.ignored).has(syscall.SIGTSTP) {
+	if sig == syscall.SIGINT && s.isInteractiveShell() { // Ctrl-C only clears its line
 		return
 	}
 
@@ -71,6 +71,15 @@ func (s *supervisor) receive(sig syscall.Signal) {
 	if !own && !s.ignored.has(sig) {
 		s.heeded.add(sig)
 	}
+}
+
+// isInteractiveShell reports whether the program has taken over job control. Inheriting that Ctrl-Z
+// is ignored, as in $(...), doesn't count.
+func (s *supervisor) isInteractiveShell() bool {
+	inherited, _ := signalMask(os.Getpid(), "SigIgn")
+	now, _ := signalMask(s.pid, "SigIgn")
+	ignored := now | s.ignored
+	return ignored.has(syscall.SIGTSTP) && ignored.has(syscall.SIGTTOU) && !inherited.has(syscall.SIGTSTP)
 }
 
 // forward passes a signal of the caller on to the program.
@@ -119,10 +128,13 @@ func (s *supervisor) endedBy(sig syscall.Signal) bool {
 // interrupted reports whether the program didn't come to a normal end. SIGPIPE only says that
 // nobody reads its output any more.
 func (s *supervisor) interrupted() bool {
-	return slices.ContainsFunc(interrupts, s.endedBy) || (s.status.Signaled() && s.status.Signal() != syscall.SIGPIPE)
+	killed := s.status.Signaled() && s.status.Signal() != syscall.SIGPIPE
+	return killed || s.status.ExitStatus() == timedOut || slices.ContainsFunc(interrupts, s.endedBy)
 }
 
-// gotCtrlC reports whether the program's group got a SIGINT that the caller didn't send.
+// gotCtrlC reports whether the program's group got a SIGINT that neither the caller nor timeout(1)
+// has sent. timeout dies of SIGINT only if its time isn't over.
 func (s *supervisor) gotCtrlC() bool {
-	return s.endedBy(syscall.SIGINT) && !s.forwarded.has(syscall.SIGINT) && s.status.ExitStatus() != timedOut
+	timer := s.status.ExitStatus() == timedOut || (s.isTimeout && s.status.Signal() != syscall.SIGINT)
+	return s.endedBy(syscall.SIGINT) && !s.forwarded.has(syscall.SIGINT) && !timer
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -181,7 +182,10 @@ func (s *supervisor) start(p *plan) report {
 	if p.Together {
 		group = 0
 	}
-	s.witness = startWitness(group)
+	s.witness, s.isTimeout = startWitness(group), filepath.Base(p.Path) == "timeout"
+	if ignored, _ := signalMask(pid, "SigIgn"); ignored.has(syscall.SIGTTIN) {
+		syscall.Kill(-pid, syscall.SIGCONT) // a child that has prompted before the witness came asks again
+	}
 	return report{Pid: pid}
 }
 

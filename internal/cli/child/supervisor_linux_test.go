@@ -67,10 +67,12 @@ func TestDaemonsAndInterrupts(t *testing.T) {
 	}{
 		{"failure", "exit 1", 0, true},
 		{"crash", "kill -KILL $$", 0, false},
+		{"exit code of timeout", "exit 124", 0, false},
+		{"script that ignores Ctrl-Z", "trap '' TSTP; trap 'exit 1' INT", syscall.SIGINT, false},
 		{"closed pipe", "kill -PIPE $$", 0, true},
 		{"handler that ignores its signal", `trap 'trap "" INT; sleep 0.1; exit 0' INT; kill -INT 0; sleep 1000`, 0, false},
 		{"cleanup by kill 0", "trap 'exit 0' TERM; kill 0; sleep 1000", 0, true},
-		{"own time limit", "trap 'exit 124' TERM; kill 0; sleep 1000", 0, false},
+		{"own time limit", "trap 'exit 1' TERM; kill 0; sleep 1000", 0, false},
 		{"caught SIGTERM", "trap 'exit 0' TERM", syscall.SIGTERM, false},
 		{"caught SIGQUIT", "trap 'exit 0' QUIT", syscall.SIGQUIT, false},
 		{"ignored SIGHUP", "trap '' HUP", syscall.SIGHUP, true},
