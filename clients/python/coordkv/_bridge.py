@@ -69,6 +69,7 @@ class ThreadCall(Generic[T]):
         self._function, self._name = function, name
         self._blocks = [block for block in Block._entered.get() if block._task]
         self._stopped, self._expected = threading.Event(), False
+        self._stopped_by: Held | None = None  # the grant of a block that has failed
         self._outcome: futures.Future[T] = futures.Future()  # decides between start and cancel
         self._loop = asyncio.get_running_loop()
 
@@ -94,7 +95,10 @@ class ThreadCall(Generic[T]):
             raise
 
         running.result()
-        return self._outcome.result()
+        result = self._outcome.result()
+        if self._stopped_by:  # the function may have returned early, which must not count as done
+            raise self._stopped_by._lost_error()
+        return result
 
     def _run_in_thread(self) -> None:
         if self._outcome.set_running_or_notify_cancel():
@@ -109,8 +113,9 @@ class ThreadCall(Generic[T]):
                 block.threads.discard(call)
                 block.wake.set()
 
-    def stop(self) -> None:
+    def stop(self, by: Held | None = None) -> None:
         """Makes the function's checks fail. Any thread may call this."""
+        self._stopped_by = by
         self._stopped.set()
         self.expect_end()
 
@@ -168,6 +173,7 @@ class Block:
         self._insist_at = math.inf
         self._around: tuple[Block, ...] = ()
         self.owns_task = False
+        self._failed = False
         self.threads: set[ThreadCall[Any]] = set()  # begun under it, and not yet ended
 
     def __enter__(self) -> None:
@@ -230,7 +236,7 @@ class Block:
         assert task
         self._of_task[task].remove(self)
         self._around = ()
-        self.held._loss.block_ended = True
+        self.held._loss.block_ended, self._failed = True, error is not None
         if self._timer:
             self._timer.cancel()
 
@@ -257,7 +263,10 @@ class Block:
         """
         while self.threads and not self.lease.renewals.cancelled.is_set():
             for thread in self.threads.copy():
-                thread.expect_end()  # only this grant's check fails; others are still held
+                if self._failed or self.held._loss.happened():
+                    thread.stop(self.held)  # it may check only an outer grant
+                else:
+                    thread.expect_end()  # only this grant's check fails; others are still held
             self.wake.wait(CANCEL_EVERY)
             self.wake.clear()
 

@@ -378,6 +378,22 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
         await self.aio.once("j", job, every=1)
         self.assertEqual(stopped, [False])
 
+    async def test_failed_inner_block_stops_a_thread_whose_call_then_fails(self):
+        def step(outer):
+            loop.call_soon_threadsafe(self.working.set)
+            outer.lost.wait(30)
+
+        loop = asyncio.get_running_loop()
+        async with self.aio.lock("outer") as outer:
+            with suppress(ValueError):
+                async with self.aio.lock("inner"):
+                    task = asyncio.create_task(coordkv.aio.to_thread(step, outer))
+                    await self.working.wait()
+                    raise ValueError
+
+            with self.assertRaisesRegex(coordkv.GrantLostError, "inner"):
+                await task
+
     async def test_to_thread_keeps_no_result_until_a_collection(self):
         self.addCleanup(gc.enable)
         gc.disable()
