@@ -31,8 +31,9 @@ func (c conn) Forfeit() {
 	e.forfeited, e.p.forfeited = true, e.session
 }
 
-// byeFrame returns the request that closes a session. If lost isn't 0, it kills that session instead.
-// As an expiry would, that begins the delays of its locks, but its other locks are free sooner.
+// byeFrame returns the request that closes a session. If lost isn't 0, it kills that session
+// instead. As an expiry would, that begins the delays of its locks, but its other locks are free
+// sooner.
 func byeFrame(id uint64, lost op.SessionID) frame.Frame {
 	if lost == 0 {
 		return &frame.Bye{ID: id}

@@ -44,9 +44,10 @@ func Metadata(text string) Option { return func(s *lock.Spec) { s.Metadata = tex
 // milliseconds, up to 24 hours.
 func AtLeast(d time.Duration) Option { return func(s *lock.Spec) { s.AtLeast = d } }
 
-// Delay sets a lock delay: if the holder's session expires, is taken over, or is ended by another client, an exclusive
-// lock stays closed to others for this time. A program that notices the loss late can use it to stop. Unlocking, or
-// closing the session, causes no delay, unless the client has already given the session up for lack of contact.
+// Delay sets a lock delay: if the holder's session expires, is taken over, or is ended by another
+// client, an exclusive lock stays closed to others for this time. A program that notices the loss
+// late can use it to stop. Unlocking, or closing the session, causes no delay, unless the client
+// has already given the session up for lack of contact.
 //
 // The delay doesn't apply to a client with the same Owner. It gets the lock at once, ahead of all waiters, so that a
 // restarted program can continue. Use an Owner that stays the same after a restart, and that only one program uses at a

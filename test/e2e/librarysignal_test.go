@@ -113,7 +113,8 @@ func libraryAbortInOutage(s *stage) {
 	s.expectUntried(c.driver)
 }
 
-// libraryAbortWrite cancels a write in an outage. In Node, the signal of its fence's call does that.
+// libraryAbortWrite cancels a write in an outage. In Node, the signal of its fence's call does
+// that.
 func libraryAbortWrite(s *stage) {
 	relay := s.startRelay(s.members[0], passAll)
 	c := s.client(named{"grace": 0, "timeout": forever}, relay.only())

@@ -48,8 +48,8 @@ type terminalScene struct {
 	screen  liveLog
 }
 
-// startTerminalScene lets shell run a script. It has the command, in place of the %s of streams, and
-// then reports "next" with the exit code.
+// startTerminalScene lets shell run a script. It has the command, in place of the %s of streams,
+// and then reports "next" with the exit code.
 func startTerminalScene(t *testing.T, c *cluster, shell, streams, command string, env ...string) *terminalScene {
 	dir := t.TempDir()
 	reporting := `sh -c 'echo "command $$" >&3; exec "$@"' sh ` + command
@@ -170,8 +170,8 @@ func (s *terminalScene) until(what string, holds func() bool) {
 	}
 }
 
-// awaitReading waits until the job and its work read. A shell would delay a trap that is due before.
-// It also waits for the witness of each command, which starts just after the program.
+// awaitReading waits until the job and its work read. A shell would delay a trap that is due
+// before. It also waits for the witness of each command, which starts just after the program.
 func (s *terminalScene) awaitReading() {
 	s.t.Helper()
 	s.until("both shells read", func() bool {

@@ -456,7 +456,8 @@ func TestLockDelay(t *testing.T) {
 }
 
 // TestLockDelayAfterOutage: a command that has stopped its program for lack of contact doesn't skip
-// the delay when the cluster is back, whether the lock is its own or one that its program has taken.
+// the delay when the cluster is back, whether the lock is its own or one that its program has
+// taken.
 func TestLockDelayAfterOutage(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()

@@ -31,11 +31,12 @@
 //
 // # Limitations
 //
-// Processes of another user (sudo, setuid) can't be signalled: Wait stops waiting for them after ten seconds. If the
-// supervisor is killed by SIGKILL, the group is killed, but not processes that have left it: Wait gives them the grace
-// period. If this process is killed at the same time, only the program itself is killed. On other systems than Linux,
-// only processes in the group are found, and none if the supervisor and this process are killed together. There, a
-// Ctrl-C that the program catches goes unnoticed.
+// Processes of another user (sudo, setuid) can't be signalled: Wait stops waiting for them after
+// ten seconds. If the supervisor is killed by SIGKILL, the group is killed, but not processes that
+// have left it: Wait gives them the grace period. If this process is killed at the same time, only
+// the program itself is killed. On other systems than Linux, only processes in the group are found,
+// and none if the supervisor and this process are killed together. There, a Ctrl-C that the program
+// catches goes unnoticed.
 //
 // # Windows
 //

@@ -14,10 +14,14 @@ var interrupts = []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUI
 // timedOut is the exit code of timeout(1) after it has interrupted its own program.
 const timedOut = 124
 
+// cutOff has the exit codes with which timeout(1) or a shell reports that its own program was
+// stopped.
+var cutOff = []int{timedOut, Signalled + int(syscall.SIGKILL), Signalled + int(syscall.SIGTERM)}
+
 // interruption is what the supervisor knows of the interrupts that the program has received.
 //
-// A process in its own session may be a daemon, or a job that su has started. Only the program's end
-// tells them apart: after an interrupt, such a process is unfinished work that needs the grant.
+// A process in its own session may be a daemon, or a job that su has started. Only the program's
+// end tells them apart: after an interrupt, such a process is unfinished work that needs the grant.
 type interruption struct {
 	// ignored is from the last look. After a signal it would be too late to read it, because many
 	// handlers begin by ignoring that signal.
@@ -73,13 +77,13 @@ func (s *supervisor) receive(sig syscall.Signal) {
 	}
 }
 
-// isInteractiveShell reports whether the program has taken over job control. Inheriting that Ctrl-Z
-// is ignored, as in $(...), doesn't count.
+// isInteractiveShell reports whether the program has taken over job control. Inheriting that its
+// signals are ignored, as in $(...), doesn't count.
 func (s *supervisor) isInteractiveShell() bool {
 	inherited, _ := signalMask(os.Getpid(), "SigIgn")
 	now, _ := signalMask(s.pid, "SigIgn")
 	ignored := now | s.ignored
-	return ignored.has(syscall.SIGTSTP) && ignored.has(syscall.SIGTTOU) && !inherited.has(syscall.SIGTSTP)
+	return ignored.has(syscall.SIGTSTP) && (ignored &^ inherited).has(syscall.SIGTTOU) && !s.isTimeout
 }
 
 // forward passes a signal of the caller on to the program.
@@ -102,8 +106,8 @@ func (s *supervisor) forward(sig syscall.Signal) {
 	s.send(syscall.SIGCONT) // a suspended process wouldn't receive it
 }
 
-// wasTyped reports whether the terminal has sent sig to the caller's whole group. Without a witness,
-// that is the likelier source.
+// wasTyped reports whether the terminal has sent sig to the caller's whole group. Without a
+// witness, that is the likelier source.
 func (s *supervisor) wasTyped(sig syscall.Signal) bool {
 	if sig != syscall.SIGINT && sig != syscall.SIGQUIT {
 		return false
@@ -129,7 +133,7 @@ func (s *supervisor) endedBy(sig syscall.Signal) bool {
 // nobody reads its output any more.
 func (s *supervisor) interrupted() bool {
 	killed := s.status.Signaled() && s.status.Signal() != syscall.SIGPIPE
-	return killed || s.status.ExitStatus() == timedOut || slices.ContainsFunc(interrupts, s.endedBy)
+	return killed || slices.Contains(cutOff, s.status.ExitStatus()) || slices.ContainsFunc(interrupts, s.endedBy)
 }
 
 // gotCtrlC reports whether the program's group got a SIGINT that neither the caller nor timeout(1)

@@ -115,7 +115,8 @@ func socketPair() (pair [2]int, err error) {
 }
 
 // inherited returns the descriptors from 3 on that this process was started with, up to the first
-// gap. The supervisor's connection fills that gap, and higher descriptors are inherited as they are.
+// gap. The supervisor's connection fills that gap, and higher descriptors are inherited as they
+// are.
 var inherited = sync.OnceValue(func() (files []*os.File) {
 	for fd := uintptr(3); ; fd++ {
 		if flags, err := unix.FcntlInt(fd, unix.F_GETFD, 0); err != nil || flags&unix.FD_CLOEXEC != 0 {

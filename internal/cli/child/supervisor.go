@@ -50,8 +50,8 @@ type order struct {
 	Until  time.Duration // for SetDeadline, the time by clock
 }
 
-// report is a message of the supervisor. The first one has the result of starting the program, the last how it has
-// ended. Those in between have only NeedsTerminal.
+// report is a message of the supervisor. The first one has the result of starting the program, the
+// last how it has ended. Those in between have only NeedsTerminal.
 type report struct {
 	Pid     int
 	Errno   syscall.Errno // why the program couldn't be started
@@ -242,7 +242,8 @@ const (
 func (s *supervisor) run(orders <-chan order, children <-chan childState) {
 	pause := 2 * time.Millisecond // time until the next search for processes
 	for {
-		// The program itself may ignore the signals of a prompt, as timeout(1) does. SIGCONT discards them.
+		// The program itself may ignore the signals of a prompt, as timeout(1) does. SIGCONT
+		// discards them.
 		s.look()
 		if s.witnessed.has(syscall.SIGTTIN) || s.witnessed.has(syscall.SIGTTOU) {
 			s.suspended(syscall.SIGTTIN)

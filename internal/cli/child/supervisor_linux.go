@@ -22,7 +22,8 @@ const keepsOrphans = true
 // adoptOrphans makes the supervisor the parent of orphans, instead of process 1.
 func adoptOrphans() { unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }
 
-// askOuterCommand asks for the terminal, if this process is in the group of another command's program.
+// askOuterCommand asks for the terminal, if this process is in the group of another command's
+// program.
 func askOuterCommand() {
 	parent := readStatus(strconv.Itoa(unix.Getpgrp())).parent
 	if args, _ := os.ReadFile("/proc/" + strconv.Itoa(parent) + "/cmdline"); strings.HasPrefix(string(args), supervisorName+"\x00") {
@@ -37,8 +38,8 @@ func clock() time.Duration {
 	return time.Duration(t.Nano())
 }
 
-// left returns the running processes of the program. If the program has come to a normal end, processes with their own
-// session are left out: they are daemons, which are supposed to continue.
+// left returns the running processes of the program. If the program has come to a normal end,
+// processes with their own session are left out: they are daemons, which are supposed to continue.
 func (s *supervisor) left() []process {
 	all := map[int]status{}
 	for {

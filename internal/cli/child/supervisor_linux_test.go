@@ -68,6 +68,7 @@ func TestDaemonsAndInterrupts(t *testing.T) {
 		{"failure", "exit 1", 0, true},
 		{"crash", "kill -KILL $$", 0, false},
 		{"exit code of timeout", "exit 124", 0, false},
+		{"exit code of a killed child", "exit 137", 0, false},
 		{"script that ignores Ctrl-Z", "trap '' TSTP; trap 'exit 1' INT", syscall.SIGINT, false},
 		{"closed pipe", "kill -PIPE $$", 0, true},
 		{"handler that ignores its signal", `trap 'trap "" INT; sleep 0.1; exit 0' INT; kill -INT 0; sleep 1000`, 0, false},
@@ -78,7 +79,8 @@ func TestDaemonsAndInterrupts(t *testing.T) {
 		{"ignored SIGHUP", "trap '' HUP", syscall.SIGHUP, true},
 		{"SIGUSR2", "trap 'exit 0' USR2", syscall.SIGUSR2, true},
 	} {
-		// SIGCONT comes after the witness has started. SIGUSR1 ends a program that has ignored the signal.
+		// SIGCONT comes after the witness has started. SIGUSR1 ends a program that has ignored the
+		// signal.
 		p := run(t, child.Command{Grace: patient}, `trap 'exit 0' USR1; trap 'go=1' CONT
 setsid -f sh -c 'echo $$; exec sleep 1000 >&-'
 until [ "$go" ]; do sleep 0.01; done

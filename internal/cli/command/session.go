@@ -56,7 +56,8 @@ func (a *Invocation) InSessions(ctx context.Context, name string, ttl time.Durat
 	return err
 }
 
-// parting returns the context for giving up what the command has in the cluster. ctx may have ended.
+// parting returns the context for giving up what the command has in the cluster. ctx may have
+// ended.
 //
 // A process can't finish that in the background, so it waits up to --timeout. But a person who has
 // pressed Ctrl-C shouldn't wait for the end of an outage, nor should a command that holds nothing.

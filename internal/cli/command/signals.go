@@ -29,9 +29,10 @@ var (
 	worker     atomic.Bool    // see LeaveAtHangup
 )
 
-// UntilSignal returns a context that ends with SIGINT or SIGTERM. A process calls it once, and calls
-// finish before it exits. finish doesn't return if the caller must see that a signal has ended this
-// process. server says that the command has run a member, for which a signal is the normal end.
+// UntilSignal returns a context that ends with SIGINT or SIGTERM. A process calls it once, and
+// calls finish before it exits. finish doesn't return if the caller must see that a signal has
+// ended this process. server says that the command has run a member, for which a signal is the
+// normal end.
 func UntilSignal() (_ context.Context, finish func(server bool)) {
 	ignored := signal.Ignored(os.Interrupt) // in the background of a script
 	interrupts = make(chan os.Signal, 4)
@@ -99,10 +100,12 @@ func Interrupted(ctx context.Context, what string) error {
 	return &Error{Child: true, Code: code, Err: errors.New(what), Why: context.Cause(ctx).Error()}
 }
 
-// SurviveHangup keeps this process running when its terminal or the reader of its output is closed. Further output is
-// lost. Commands that serve or hold something call it. Others end, as usual in a pipeline.
+// SurviveHangup keeps this process running when its terminal or the reader of its output is closed.
+// Further output is lost. Commands that serve or hold something call it. Others end, as usual in a
+// pipeline.
 //
-// The signals are caught and not ignored, because a program that this process starts would inherit that.
+// The signals are caught and not ignored, because a program that this process starts would inherit
+// that.
 func SurviveHangup(signals ...os.Signal) {
 	signal.Notify(unread, signals...)
 }

@@ -59,8 +59,8 @@ func SessionConsistency(ops []*Operation) *Violation {
 	return judge(ops, programOrder, (*search).causalSequences)
 }
 
-// ReadYourWrites requires for each client a sequence in which its reads keep their places between its writes. The writes of any
-// one client keep their order.
+// ReadYourWrites requires for each client a sequence in which its reads keep their places between
+// its writes. The writes of any one client keep their order.
 func ReadYourWrites(ops []*Operation) *Violation {
 	order := func(a, b *Operation) bool { return (a.Kind == Write || b.Kind == Write) && programOrder(a, b) }
 	return judge(ops, order, (*search).ownSequences)
