@@ -56,7 +56,7 @@ var waitingRows = []terminalRow{
 	{name: "barrier", command: "coord barrier NAME --count 2 --ttl 2m -- true", session: true},
 	{name: "pop", command: "coord queues pop NAME --ttl 2m", session: true},
 	{name: "worker", command: "coord queues pop NAME --ttl 2m --keep -- true", session: true, stopped: "0"},
-	{name: "acquire", before: "locks acquire NAME --ttl 2m", command: "coord locks acquire NAME", stopped: "nonzero"},
+	{name: "acquire", before: "locks acquire NAME --ttl 2m", command: "coord locks acquire NAME --wait 5m", stopped: "nonzero"},
 	{name: "barriers wait", before: "barriers close NAME", command: "coord barriers wait NAME", stopped: "nonzero"},
 	{name: "latches wait", before: "latches set NAME 1", command: "coord latches wait NAME", stopped: "nonzero"},
 	{name: "watch", command: "coord watch /NAME --once", stopped: "any"},
