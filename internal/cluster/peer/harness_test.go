@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 const testCluster = 0xC1
@@ -221,7 +223,7 @@ func (l *loopback) Listen(t testing.TB, addr string) net.Listener {
 	defer l.mu.Unlock()
 	at := l.ports[addr]
 	if at == "" {
-		at = "127.0.0.1:0"
+		at = testenv.FreeAddr(t) // the kernel could give a port of its choice away before the next Listen
 	}
 	ln, err := net.Listen("tcp", at)
 	if err != nil {
