@@ -463,4 +463,5 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
         await leader
         self.assertEqual(self.leases, set())
         proceed.set()
-        await threads[0]
+        with suppress(coordkv.GrantLostError):  # unless the grace ended before the thread was told
+            await threads[0]
