@@ -62,14 +62,13 @@ type engine struct {
 	search  search
 
 	// Only for a session.
-	session   op.SessionID
-	nonce     uint64    // of the current attachment; kept until the response arrives, so that all attempts mean the same attachment
-	nonced    time.Time // when nonce was first sent
-	lease     sessionDeadline
-	slept     time.Duration // value of cfg.asleep that the times here already include
-	expiry    *time.Timer
-	forfeited bool // see Forfeit
-	polled    bool // the log says that a watch was refused
+	session op.SessionID
+	nonce   uint64    // of the current attachment; kept until the response arrives, so that all attempts mean the same attachment
+	nonced  time.Time // when nonce was first sent
+	lease   sessionDeadline
+	slept   time.Duration // value of cfg.asleep that the times here already include
+	expiry  *time.Timer
+	polled  bool // the log says that a watch was refused
 
 	enduring chan struct{} // wakes Endure at and after the session's deadline; nil unless that runs
 	onGap    func(error)   // of the session's Keeper; may be nil. Only the goroutine of Keeper.Run uses it

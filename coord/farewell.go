@@ -28,7 +28,7 @@ func (c conn) Forfeit() {
 	e := c.t.e
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.forfeited, e.p.forfeited = true, e.session
+	e.p.forfeited = e.session
 }
 
 // byeFrame returns the request that closes a session. If lost isn't 0, it kills that session
@@ -46,10 +46,10 @@ func byeFrame(id uint64, lost op.SessionID) frame.Frame {
 func (e *engine) lostSession() op.SessionID {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.forfeited || (e.gaveUp() && background.WorkOf(e.life).HasDelays()) {
+	if e.gaveUp() && background.WorkOf(e.life).HasDelays() {
 		return e.session
 	}
-	return 0
+	return e.p.forfeited
 }
 
 // farewell ends the session of an engine that has ended. It tries until a member has answered, or ctx ends.

@@ -543,8 +543,9 @@ func (p *pipeline) end(why error) {
 	for s := range p.paused {
 		s.fail(why)
 	}
-	last := p.lastID
+	last, forfeited := p.lastID, p.forfeited
 	*p = *newPipeline(p.session)
+	p.forfeited = forfeited // for the farewell
 	// A connection may be in use, and IDs must not repeat on it.
 	p.lastID = last
 }

@@ -490,6 +490,11 @@ func TestLockDelayAfterOutage(t *testing.T) {
 			}
 		}
 	}
+
+	metrics, _ := c.members[0].must(t, "GET", "/metrics", "", nil)
+	if want := `coord_lock_lost_total{reason="session_expired"} 3`; !strings.Contains(metrics, want) {
+		t.Errorf("the metrics lack %s", want)
+	}
 }
 
 // TestInterruptedInOutage: an interrupted waiter, and a holder after SIGINT, don't wait for the end
@@ -507,7 +512,7 @@ func TestInterruptedInOutage(t *testing.T) {
 	waiter.cmd.Process.Signal(syscall.SIGTERM)
 	holder.cmd.Process.Signal(syscall.SIGINT)
 	waiter.says(143, "gave up waiting")
-	holder.says(130, "could not be given back")
+	holder.says(130, "isn't confirmed")
 }
 
 // TestWorkerReportsLoss: a worker warns of a lost item also with -q.

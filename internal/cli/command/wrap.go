@@ -431,7 +431,7 @@ func (w *WrapFlags) RunProgram(ctx context.Context, a *Invocation, s *coord.Sess
 		return lost(t, args[0], r, gone)
 	}
 	if gone != nil {
-		a.Note("%s could not be given back, and is free when its session ends: %s", t.What, partingReason(gone))
+		a.Note("the release of %s isn't confirmed; it is free when its session ends, at the latest: %s", t.What, partingReason(gone))
 	}
 	if r.Code != 0 {
 		return &Error{Child: true, Silent: true, Code: r.Code, Err: fmt.Errorf("%s failed", args[0])}
