@@ -12,7 +12,7 @@ import (
 var (
 	ListOnce = newRoute[Page, OnceNames](Info{
 		Method: "GET", Path: "/v1/once", ID: "listOnce", Headers: Reading,
-		Summary: "List the names of the jobs that run once in a period", Answer: "One page.",
+		Summary: "List the jobs that run once in a period", Answer: "One page.",
 	})
 	ReadOnce = newRoute[Named, Once](Info{
 		Method: "GET", Path: "/v1/once/{id}", ID: "readOnce", Headers: Reading,
@@ -39,11 +39,12 @@ var (
 	})
 )
 
-// OnceNames is a page of names.
+// OnceNames is a page of jobs.
 type OnceNames struct {
 	Names []string `json:"once"`
 	Next  string   `json:"next,omitempty"`
 	Omitted
+	Details []Once `json:"details,omitempty" doc:"the state of these jobs; one whose nodes are damaged or unreadable is left out"`
 }
 
 // Begin has the parameters of BeginOnce.
@@ -83,6 +84,7 @@ type OnceRun struct {
 	Token   op.Zxid      `json:"token"`
 	Session op.SessionID `json:"session"`
 	Since   op.Time      `json:"since"`
+	Overdue bool         `json:"overdue,omitempty" doc:"the run has outlasted its period, so later starts are skipped"`
 }
 
 // OnceRecord is a run that has ended.
@@ -112,6 +114,8 @@ type NotBegun struct {
 	Owner string      `json:"owner" doc:"who runs the job, or has run it"`
 	Since op.Time     `json:"since" doc:"when that run began"`
 	Last  *OnceRecord `json:"last,omitempty"`
+
+	Overdue bool `json:"overdue,omitempty" doc:"the run in progress has outlasted its period; warn, because it may hang"`
 }
 
 // OnceFinished confirms the end of a run.

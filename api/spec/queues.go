@@ -72,10 +72,17 @@ var (
 		Detail:  "If a consumer has the item, the error is `precondition_failed`.",
 		Answer:  "The item is deleted.",
 	})
+	SetItemAside = newRoute[Aside, ItemAside](Info{
+		Method: "POST", Path: "/v1/queues/{id}/items/{item}/set-aside", ID: "setItemAside", Headers: WritingOnce,
+		Summary: "Move an item to the failed items, even if a consumer has it",
+		Detail: "This is force, like breaking a lock: the consumer is told to stop and can't acknowledge the item, but may continue " +
+			"for a moment. If the queue has too many failed items, the error is `quota_exceeded`.",
+		Answer: "The item is among the failed items, with its data.",
+	})
 	ListFailedItems = newRoute[PageNamed, FailedItems](Info{
 		Method: "GET", Path: "/v1/queues/{id}/failed", ID: "listFailedItems", Headers: Reading,
 		Summary: "List the items that were set aside",
-		Detail:  "An item that was received `max_attempts` times and never acknowledged is set aside.",
+		Detail:  "An item is set aside if it was received `max_attempts` times and never acknowledged, or by `set-aside`.",
 		Answer:  "One page.",
 	})
 	DropFailedItem = newRoute[FailedName, FailedSettled](Info{
@@ -149,6 +156,12 @@ type FailedName struct {
 	ItemName
 }
 
+// Aside has the parameters of SetItemAside.
+type Aside struct {
+	FailedName
+	Actor
+}
+
 // Queue is the state of a queue.
 type Queue struct {
 	Queue       string    `json:"queue"`
@@ -161,6 +174,9 @@ type Queue struct {
 	MaxAttempts int64     `json:"max_attempts,omitempty" doc:"absent if it is 5"`
 	RetryDelay  *Duration `json:"retry_delay,omitempty" doc:"absent if it is 1s"`
 	Next        op.Zxid   `json:"next" doc:"send this as since to wait for a change"`
+	Oldest      op.Time   `json:"oldest,omitzero" doc:"when the oldest item that is ready for a consumer was pushed, or retried as a failed item"`
+
+	ReceivedSince op.Time `json:"received_since,omitzero" doc:"when the item that consumers have had longest was received"`
 }
 
 // QueueConfig has the limits of a queue.
@@ -179,7 +195,7 @@ type QueueItems struct {
 	Next  string      `json:"next,omitempty" doc:"there are more items: send this as after"`
 }
 
-// QueueItem is an item of a queue. Token, Session and Since belong to its receipt, if a consumer has it.
+// QueueItem is an item of a queue. Token, Session, Consumer and Since belong to its receipt, if a consumer has it.
 type QueueItem struct {
 	ID       string  `json:"id"`
 	Priority int     `json:"priority"`
@@ -191,6 +207,8 @@ type QueueItem struct {
 	Since   *op.Time     `json:"since,omitempty"`
 	Due     *op.Time     `json:"due,omitempty" doc:"when its delay ends, if it has one"`
 	Reason  string       `json:"reason,omitempty" doc:"of the failure that has caused the delay"`
+
+	Consumer string `json:"consumer,omitempty" doc:"name of the session, if it has one and the caller may see it"`
 }
 
 // Pushed is a new item.
@@ -239,6 +257,14 @@ type FailedItem struct {
 	Since    op.Time `json:"since" doc:"when it was set aside"`
 	Reason   string  `json:"reason,omitempty" doc:"why its last attempt has failed"`
 	Value
+}
+
+// ItemAside is an item that SetItemAside has moved.
+type ItemAside struct {
+	Queue    string       `json:"queue"`
+	ID       string       `json:"id" doc:"among the failed items; it differs from the item's ID if an older failed item has that"`
+	Session  op.SessionID `json:"session,omitzero" doc:"of the consumer that had the item"`
+	Consumer string       `json:"consumer,omitempty" doc:"name of that session, if it has one and the caller may see it"`
 }
 
 // FailedSettled says what has become of an item that was set aside, or cancelled.

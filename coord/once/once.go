@@ -18,6 +18,9 @@
 // The package can't stop a process. The context of a run ends when the run is lost, but a suspended process may
 // continue after another client has started the job. Protect important writes with the fencing token of a lock.
 //
+// A job that hangs keeps its run, so all later starts get ErrRunning. Once the run has outlasted
+// its period, the error says so, and the client logs a warning; see coord.WithLogger.
+//
 // If the next attempt comes before the end of the period, it is skipped. Make the period a little shorter than the
 // interval of the schedule, so that a clock that is a second early does no harm.
 //
@@ -53,9 +56,13 @@ type notNow struct {
 func (e *notNow) Error() string { return "once: " + e.t.Error() }
 func (e *notNow) Unwrap() error { return e.is }
 
+// As lets the command read the run. A second wrapped error would break errors.Unwrap.
+func (e *notNow) As(target any) bool { return errors.As(e.t, target) }
+
 // Once is a job that runs once in a period. It needs no closing, and is safe for concurrent use.
 type Once struct {
 	s     *coord.Session
+	name  string
 	o     *once.Once
 	err   error
 	every time.Duration
@@ -80,7 +87,7 @@ func AtMostOnce() Option { return func(o *options) { o.atMostOnce = true } }
 // New returns the job with this name, which is one path segment. every is the length of its periods, at least 1 ms and
 // in whole milliseconds. An invalid name or period is reported by the methods.
 func New(s *coord.Session, name string, every time.Duration, opts ...Option) *Once {
-	o := &Once{s: s, every: every, conf: options{owner: s.ID()}}
+	o := &Once{s: s, name: name, every: every, conf: options{owner: s.ID()}}
 	for _, opt := range opts {
 		opt(&o.conf)
 	}
@@ -113,6 +120,10 @@ func (o *Once) Begin(ctx context.Context) (*Run, error) {
 		is := ErrDone
 		if t.Running {
 			is = ErrRunning
+		}
+		if t.Overdue {
+			recipe.Log(o.s.Conn()).Warn("skipped a job whose run has outlasted its period, and may hang",
+				"job", o.name, "owner", t.Owner, "since", t.Since.Std())
 		}
 		return nil, &notNow{is, t}
 	}

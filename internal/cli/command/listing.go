@@ -57,9 +57,9 @@ func (a *Invocation) Listing(
 	return nil
 }
 
-// withoutIdle removes the columns about failures and delays if there are none.
+// withoutIdle removes the columns about failures, delays and ages if they are empty.
 func withoutIdle(rows [][]string) [][]string {
-	for _, head := range []string{"ATTEMPTS", "FAILED", "DELAYED", "DUE", "LAST FAILURE"} {
+	for _, head := range []string{"ATTEMPTS", "FAILED", "DELAYED", "DUE", "LAST FAILURE", "TAKEN FOR", "WAITING SINCE"} {
 		at := slices.Index(rows[0], head)
 		if at < 0 || slices.ContainsFunc(rows[1:], func(row []string) bool { return row[at] != "0" && row[at] != "-" }) {
 			continue

@@ -153,34 +153,43 @@ func Cell(data []byte) string {
 	return strconv.Quote(s) + more
 }
 
-// MergePages joins the pages of a list into one JSON object, whose array called name has the elements of all pages.
+// Details is the array of a page that describes its names.
+const Details = "details"
+
+// MergePages joins the pages of a list into one JSON object, whose array called name has the
+// elements of all pages. So has Details, if the pages have it.
 func MergePages(pages [][]byte, name string) (map[string]json.RawMessage, error) {
-	var all []json.RawMessage
+	all := map[string][]json.RawMessage{}
 	var whole map[string]json.RawMessage
 	for i, page := range pages {
 		form := map[string]json.RawMessage{}
 		if err := json.Unmarshal(page, &form); err != nil {
 			return nil, err
 		}
-		var part []json.RawMessage
-		if err := json.Unmarshal(form[name], &part); err != nil {
-			return nil, err
+		for _, array := range []string{name, Details} {
+			var part []json.RawMessage
+			if err := json.Unmarshal(form[array], &part); err != nil && (array == name || form[array] != nil) {
+				return nil, err
+			}
+			all[array] = append(all[array], part...)
 		}
-		all = append(all, part...)
 		if i == 0 {
 			whole = form
 		}
 	}
+
 	delete(whole, "next")
 	if n := hidden(pages); n > 0 {
 		whole["hidden"] = fmt.Append(nil, n)
 	}
-	list, err := json.Marshal(all)
-	if err != nil {
-		return nil, err
-	}
-	if all != nil {
-		whole[name] = list
+	for array, elements := range all {
+		list, err := json.Marshal(elements)
+		if err != nil {
+			return nil, err
+		}
+		if elements != nil {
+			whole[array] = list
+		}
 	}
 	return whole, nil
 }

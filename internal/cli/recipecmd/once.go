@@ -15,6 +15,7 @@ import (
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/manual"
 	"github.com/coord-kv/coord/internal/protocol/recipenode"
+	algorithm "github.com/coord-kv/coord/internal/recipe/once"
 )
 
 // onceFlags are the flags of coord once.
@@ -34,10 +35,13 @@ the command does nothing, and its exit code is 0, or that of -E. A period begins
 lasts for --every, by the cluster clock. Make it a little shorter than the interval of your schedule: the
 default of 23h is for a daily job, and 55m is good for an hourly one.
 
-The node /once/NAME/last shows the last run and its result. A failed run counts as the run of this period. With
---retry it doesn't, and the next coord once runs the program again. If the machine that runs the program dies or
-is cut off, the next coord once runs it again after --ttl. One with --at-most-once doesn't in this period, so give that
-flag on all machines.
+A failed run counts as the run of this period. With --retry it doesn't, and the next coord once runs the program again.
+If the machine that runs the program dies or is cut off, the next coord once runs it again after --ttl. One with
+--at-most-once doesn't in this period, so give that flag on all machines.
+
+coord once ls, without a program, lists the jobs with their present and last runs. A job that hangs makes all later
+starts skip. Once its run has outlasted its period, they print a warning, also with -q. coord rm /once/NAME/run stops
+the run.
 
 With curl, use /v1/once. ` + manual.Ref("docs/cron.md") + ` has an example.
 ` + fmt.Sprintf(command.WrapperEnv, "the run") + `
@@ -47,7 +51,7 @@ Exit codes: that of the program; 128 plus the number of the signal that ended it
 run; 0 (or that of -E) if there is nothing to do; 123 if the run was lost before the program ended; 125 if coord itself
 failed.`,
 		Example: `  coord once backup --every 23h --ttl 1m -- ./backup.sh
-  coord get /once/backup/last`,
+  coord once ls`,
 		RunE: g.AsksForever(o.run),
 	}
 	o.AddTo(c, "owner", "name of the machine or program, for the record")
@@ -60,7 +64,7 @@ failed.`,
 	code.Usage = "exit code if there is nothing to do"
 	code.DefValue = "0"
 	o.NotGot = 0
-	return g.Wrapper(c)
+	return withJobList(g, g.Wrapper(c))
 }
 
 func (o *onceFlags) run(ctx context.Context, a *command.Invocation, args []string) error {
@@ -89,7 +93,7 @@ func (o *onceFlags) run(ctx context.Context, a *command.Invocation, args []strin
 		Failed: func(err error) error { return o.notBegun(ctx, a, name, err) },
 		Use: func(s *coord.Session) error {
 			return o.RunProgram(ctx, a, s, command.Hold{
-				What: fmt.Sprintf("the run of %q", name), See: command.Proposal("ls -l", recipenode.OnceDir+"/"+name), Ctx: r.Context(),
+				What: fmt.Sprintf("the run of %q", name), See: "coord once ls", Ctx: r.Context(),
 				Env: []string{"COORD_ONCE=" + name}, Final: o.atMostOnce,
 				Release: func(ctx context.Context) error { return r.Fail(ctx, "it could not be run") },
 				Ended:   func(ctx context.Context, p child.Result) error { return o.end(ctx, a, r, p) },
@@ -102,10 +106,16 @@ func (o *onceFlags) run(ctx context.Context, a *command.Invocation, args []strin
 func (o *onceFlags) notBegun(ctx context.Context, a *command.Invocation, name string, err error) error {
 	switch {
 	case errors.Is(err, once.ErrDone), errors.Is(err, once.ErrRunning):
-		a.Note("nothing to do for %q: %s", name, strings.TrimPrefix(err.Error(), "once: "))
+		why := strings.TrimPrefix(err.Error(), "once: ")
+		if t, ok := errors.AsType[*algorithm.Taken](err); ok && t.Overdue {
+			a.Warn("skipped %q: %s; if it hangs, stop it with: %s", name, why, stopRun(a, name))
+		} else {
+			a.Note("nothing to do for %q: %s", name, why)
+		}
 		if errors.Is(err, once.ErrDone) {
 			period := recipenode.OnceDir + "/" + name + "/" + recipenode.Period
-			a.Note("to begin a new period now: %s", command.Typed(a.Cmd).SameService(a.Cmd, command.Proposal("rm", period)))
+			a.Note("to begin a new period now: %s", proposal(a, "rm", period))
+			a.Note("give a run by hand an --every that ends before the next scheduled start, or that start is skipped")
 		}
 		if o.NotGot == 0 {
 			return nil

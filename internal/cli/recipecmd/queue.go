@@ -1,11 +1,10 @@
 package recipecmd
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"slices"
-	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -25,8 +24,8 @@ dies, its item goes to another one after a delay. Items come out by priority, hi
 order in which they were pushed. An item that fails repeatedly is moved to the failed items, so that it
 doesn't delay the others: see coord queues failed.`,
 	})
-	c.AddCommand(pushItem(g), popItem(g), listQueues(g), showQueue(g), cancelItems(g), failedItems(g), retryItems(g), dropItems(g),
-		queueLimits(g), removeNamed(g, "queue", spec.DeleteQueue, "with all that is in it", "coord queues rm jobs", queue.Contents))
+	c.AddCommand(pushItem(g), popItem(g), listQueues(g), showQueue(g), cancelItems(g), failItems(g), failedItems(g), retryItems(g),
+		dropItems(g), queueLimits(g), removeNamed(g, "queue", spec.DeleteQueue, "with all that is in it", "coord queues rm jobs", queue.Contents))
 	return c
 }
 
@@ -66,9 +65,11 @@ from standard input.`,
 func listQueues(g *command.Globals) *cobra.Command {
 	p := spec.Page{}
 	c := &cobra.Command{
-		Use:     "ls",
-		Short:   "List the queues",
-		Long:    "List the queues, with the number of items, of those that consumers have, are delayed or have failed. -o raw prints names.",
+		Use:   "ls",
+		Short: "List the queues",
+		Long: `List the queues, with the number of items, of those that consumers have, are delayed or have failed. TAKEN FOR
+is the longest time for which a consumer has had its item. WAITING SINCE is the push of the oldest item that is ready
+for a consumer. Empty columns are left out. -o raw prints names.`,
 		Example: "  coord queues ls",
 		Args:    maybeName("queue"),
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
@@ -85,9 +86,10 @@ func listQueues(g *command.Globals) *cobra.Command {
 func showQueue(g *command.Globals) *cobra.Command {
 	p := spec.Page{}
 	c := &cobra.Command{
-		Use:     "show NAME",
-		Short:   "Show the items of a queue",
-		Long:    "Show the items of a queue, in the order in which they are received. -o raw prints their ids.",
+		Use:   "show NAME",
+		Short: "Show the items of a queue",
+		Long: `Show the items of a queue, in the order in which they are received, and who has had each for how long. If a
+job hangs, end it with coord queues fail. -o raw prints ids.`,
 		Example: "  coord queues show jobs",
 		Args:    aName("queue", 0),
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
@@ -99,68 +101,66 @@ func showQueue(g *command.Globals) *cobra.Command {
 }
 
 func printQueues(ctx context.Context, a *command.Invocation, p spec.Page) error {
-	rows := [][]string{{"QUEUE", "ITEMS", "TAKEN", "DELAYED", "FAILED"}}
-	return a.Listing("queues", p, rows, func(p spec.Page) ([]byte, string, [][]string, error) {
+	head := [][]string{{"QUEUE", "ITEMS", "TAKEN", "DELAYED", "FAILED", "TAKEN FOR", "WAITING SINCE"}}
+	return a.Listing("queues", p, head, func(p spec.Page) ([]byte, string, [][]string, error) {
 		l, answer, err := command.Ask(ctx, a, spec.ListQueues, &p, a.ReadHeader())
 		if err != nil {
 			return nil, "", nil, command.Failed(err, "list the queues")
 		}
-		rows, err := queueRows(ctx, a, l.Names)
-		return answer.Body, l.Next, rows, err
+
+		body, rows, err := describeEach(ctx, a, "queue", answer.Body, l.Names, func(ctx context.Context, name string) (*spec.Queue, []string, error) {
+			q, _, err := command.Ask(ctx, a, spec.ReadQueue, &spec.PollNamed{Named: spec.Named{Name: name}}, a.ReadHeader())
+			if err != nil {
+				return nil, nil, err
+			}
+			return q, []string{
+				command.Plain(name), fmt.Sprint(q.Length), fmt.Sprint(q.Received), fmt.Sprint(q.Delayed), fmt.Sprint(q.Failed),
+				ageCell(q.ReceivedSince), timeCell(q.Oldest),
+			}, nil
+		})
+		return body, l.Next, rows, err
 	})
 }
 
-// lookups is the number of queues that are read at once.
-const lookups = 16
-
-// queueRows returns a row for each of these queues that still exists. Only a table has the numbers.
-func queueRows(ctx context.Context, a *command.Invocation, names []string) ([][]string, error) {
-	ctx, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
-	rows, running := make([][]string, len(names)), make(chan struct{}, lookups)
-	var all sync.WaitGroup
-	for i, name := range names {
-		if a.Output != "table" {
-			rows[i] = []string{command.Plain(name)}
-			continue
-		}
-		running <- struct{}{}
-		a.Progress("%d of %d queues read", i, len(names))
-		all.Go(func() {
-			q, _, err := command.Ask(ctx, a, spec.ReadQueue, &spec.PollNamed{Named: spec.Named{Name: name}}, a.ReadHeader())
-			if err == nil {
-				rows[i] = []string{command.Plain(name), fmt.Sprint(q.Length), fmt.Sprint(q.Received), fmt.Sprint(q.Delayed), fmt.Sprint(q.Failed)}
-			} else if !errors.Is(err, &op.Error{Code: op.NoNode}) {
-				stop(command.Failed(err, "look at queue %q", name))
-			}
-			<-running
-		})
-	}
-	all.Wait()
-	if err := context.Cause(ctx); err != nil {
-		return nil, command.Failed(err, "list the queues")
-	}
-	return slices.DeleteFunc(rows, func(row []string) bool { return row == nil }), nil
-}
+// takenLong is the time after which an item may be hung. The console has the same.
+const takenLong = time.Hour
 
 func printItems(ctx context.Context, a *command.Invocation, name string, p spec.Page) error {
-	rows := [][]string{{"ID", "PRIORITY", "PUSHED", "ATTEMPTS", "TAKEN BY", "DUE", "LAST FAILURE", "ITEM"}}
-	return a.Listing("items", p, rows, func(p spec.Page) ([]byte, string, [][]string, error) {
+	oldest, since := "", time.Now().Add(-takenLong)
+	head := [][]string{{"ID", "PRIORITY", "PUSHED", "ATTEMPTS", "TAKEN BY", "TAKEN FOR", "DUE", "LAST FAILURE", "ITEM"}}
+	err := a.Listing("items", p, head, func(p spec.Page) ([]byte, string, [][]string, error) {
 		l, answer, err := command.Ask(ctx, a, spec.ListItems, &spec.PageNamed{Named: spec.Named{Name: name}, Page: p}, a.ReadHeader())
 		if err != nil {
 			return nil, "", nil, withNextStep(command.Failed(err, "list queue %q", name), "coord queues ls", op.NoNode)
 		}
+
 		var rows [][]string
 		for _, x := range l.Items {
-			due := "-"
+			due, taken := "-", "-"
 			if x.Due != nil {
 				due = command.Stamp(x.Due.Std())
 			}
+			if x.Since != nil {
+				taken = ageCell(*x.Since)
+				if x.Since.Std().Before(since) {
+					oldest, since = x.ID, x.Since.Std()
+				}
+			}
 			rows = append(rows, []string{
-				x.ID, fmt.Sprint(x.Priority), command.Stamp(x.Pushed.Std()), fmt.Sprint(x.Attempts), command.Plain(sessionText(x.Session)),
-				due, command.Plain(x.Reason), command.Cell(x.Bytes()),
+				x.ID, fmt.Sprint(x.Priority), command.Stamp(x.Pushed.Std()), fmt.Sprint(x.Attempts), consumerText(x.Consumer, x.Session),
+				taken, due, command.Plain(x.Reason), command.Cell(x.Bytes()),
 			})
 		}
 		return answer.Body, l.Next, rows, nil
 	})
+
+	// In a long queue, that row has scrolled away.
+	if err == nil && oldest != "" && a.Output == "table" {
+		noteBelow(a, "item %s has been taken for %s; if its job hangs: %s", oldest, age(time.Since(since)), proposal(a, "queues fail", name, oldest))
+	}
+	return err
+}
+
+func consumerText(name string, session op.SessionID) string {
+	return command.Plain(cmp.Or(name, sessionText(session)))
 }

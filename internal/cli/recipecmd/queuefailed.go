@@ -22,8 +22,8 @@ func failedItems(g *command.Globals) *cobra.Command {
 		Use:   "failed NAME",
 		Short: "List the failed items",
 		Long: `List the failed items. An item fails if it was received as often as coord queues limits allows without
-being acknowledged. coord queues retry puts failed items back, and coord queues drop deletes them. -o raw prints
-ids.`,
+being acknowledged, or by coord queues fail. coord queues retry puts failed items back, and coord queues drop deletes
+them. -o raw prints ids.`,
 		Example: "  coord queues failed jobs",
 		Args:    aName("queue", 0),
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
@@ -70,16 +70,53 @@ func cancelItems(g *command.Globals) *cobra.Command {
 	return g.WithFlags(&cobra.Command{
 		Use:     "cancel NAME ID...",
 		Short:   "Delete items that are waiting or delayed",
-		Long:    "Delete items that are waiting or delayed, by the ids that coord queues push has printed.\n\nExit code 3: there is no such item. Exit code 4: a consumer has the item.",
+		Long:    "Delete items that are waiting or delayed, by the ids that coord queues push has printed.\n\nExit code 3: there is no such item. Exit code 4: a consumer has the item; see coord queues fail.",
 		Example: "  coord queues cancel jobs 99-0000000017",
-		Args: func(c *cobra.Command, args []string) error {
-			if len(args) == 1 {
-				return command.UsageError(c, errors.New("the id of an item is missing"))
-			}
-			return aName("queue", len(args))(c, args)
-		},
+		Args:    aQueueAndItems,
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 			return settleEach(ctx, a, args[0], args[1:], false, "cancel", spec.CancelItem, "queues show")
+		}),
+	})
+}
+
+func aQueueAndItems(c *cobra.Command, args []string) error {
+	if len(args) == 1 {
+		return command.UsageError(c, errors.New("the id of an item is missing"))
+	}
+	return aName("queue", len(args))(c, args)
+}
+
+func failItems(g *command.Globals) *cobra.Command {
+	return g.WithFlags(&cobra.Command{
+		Use:   "fail NAME ID...",
+		Short: "Move items to the failed items, and stop their jobs",
+		Long: `Move items to the failed items, whether they are taken, waiting or delayed. Use it for a job that hangs. The
+data is kept: coord queues retry puts an item back, and coord queues drop deletes it.
+
+This is force, like breaking a lock. The consumer that has the item is told to stop, and can't acknowledge it. coord
+queues pop then ends its program, but a function in Go, Python or Node.js runs until it notices. So make sure that
+the old job has ended before you retry the item.
+
+Exit code 3: there is no such item.`,
+		Example: "  coord queues fail jobs 99-0000000017",
+		Args:    aQueueAndItems,
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
+			in := &spec.Aside{Actor: spec.Actor{By: author(a)}}
+			in.Name = args[0]
+			for _, id := range args[1:] {
+				in.Item = id
+				x, answer, err := command.AskToDelete(ctx, a, spec.SetItemAside, in, command.WriteOptions{})
+				if err != nil {
+					return withNextStep(command.Failed(err, "fail item %s of queue %q", id, in.Name), command.Proposal("queues show", in.Name), op.NoNode)
+				}
+
+				said := x.ID + " is among the failed items"
+				if x.Session != 0 {
+					said += "; " + consumerText(x.Consumer, x.Session) + " was told to stop"
+				}
+				a.Shown(answer.Body, said)
+			}
+			return nil
 		}),
 	})
 }
@@ -106,7 +143,11 @@ func settleEach(
 			continue
 		}
 		if err != nil {
-			return withNextStep(command.Failed(err, "%s item %s of queue %q", what, id, name), command.Proposal(lister, name), op.NoNode, op.PreconditionFailed)
+			failure := withNextStep(command.Failed(err, "%s item %s of queue %q", what, id, name), command.Proposal(lister, name), op.NoNode, op.PreconditionFailed)
+			if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.PreconditionFailed && e.Path != "" { // a consumer has the item
+				return withNextStep(failure, "if its job hangs: "+command.Proposal("queues fail", name, id), e.Code)
+			}
+			return failure
 		}
 		if a.Output == "json" {
 			a.Out.JSON(answer.Body)

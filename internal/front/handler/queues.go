@@ -28,6 +28,7 @@ var (
 	ReturnItem       = on(queue.New, settleItem("returned", (*queue.Queue).Return))
 	ReleaseItem      = on(queue.New, settleItem("returned", (*queue.Queue).Release))
 	CancelItem       = on(queue.New, cancelItem)
+	SetItemAside     = on(queue.New, setItemAside)
 	FailItem         = on(queue.New, failItem)
 	ListFailedItems  = on(queue.New, listFailed)
 	DropFailedItem   = on(queue.New, moveFailed("dropped", (*queue.Queue).Drop))
@@ -39,9 +40,10 @@ func readQueue(ctx context.Context, x Request, q *queue.Queue, in *spec.PollName
 	if err != nil {
 		return nil, noQueue(err, in.Name)
 	}
+	_, oldest := x.State().Backlog(op.Join(queue.Dir, in.Name))
 	return &spec.Queue{
 		Queue: in.Name, Length: i.Len, Received: i.Claimed, Delayed: i.Delayed, Failed: i.Failed, MaxItems: i.Items, MaxBytes: i.Bytes,
-		MaxAttempts: unusual(i.Attempts), RetryDelay: unusualDelay(i.RetryDelay), Next: x.State().Zxid(),
+		MaxAttempts: unusual(i.Attempts), RetryDelay: unusualDelay(i.RetryDelay), Next: x.State().Zxid(), Oldest: oldest, ReceivedSince: i.Taken,
 	}, nil
 }
 
@@ -79,7 +81,7 @@ func configureQueue(ctx context.Context, _ Request, q *queue.Queue, in *spec.Que
 	}, q.Configure(ctx, l)
 }
 
-func listItems(ctx context.Context, _ Request, q *queue.Queue, in *spec.PageNamed) (*spec.QueueItems, error) {
+func listItems(ctx context.Context, x Request, q *queue.Queue, in *spec.PageNamed) (*spec.QueueItems, error) {
 	list, more, _, err := q.Items(ctx, queue.Page{After: in.After, Limit: int32(in.Limit)}, op.ReadOptions{})
 	if err != nil {
 		return nil, noQueue(err, in.Name)
@@ -94,6 +96,7 @@ func listItems(ctx context.Context, _ Request, q *queue.Queue, in *spec.PageName
 		}
 		if i.Claim != 0 {
 			item.Session, item.Since = i.Session, &i.Claimed
+			item.Consumer = ConsumerName(x, i.Session)
 			item.Attempts = max(0, item.Attempts-1)
 		}
 		out.Items = append(out.Items, item)
@@ -102,6 +105,19 @@ func listItems(ctx context.Context, _ Request, q *queue.Queue, in *spec.PageName
 		out.Next = list[len(list)-1].ID
 	}
 	return out, nil
+}
+
+// ConsumerName returns the name of a session, or "" if the caller may not see it. A lease that the
+// member has opened is named after the queue, which says nothing about its consumer.
+func ConsumerName(x Request, id op.SessionID) string {
+	v := x.State()
+	if v == nil {
+		return ""
+	}
+	if s, ok := v.Session(id); ok && MaySee(v, s, x.Auth()) && OpenedFor(s) == "" {
+		return s.Name
+	}
+	return ""
 }
 
 func pushItem(ctx context.Context, _ Request, q *queue.Queue, in *spec.Push) (*spec.Pushed, error) {
@@ -183,6 +199,14 @@ func failItem(ctx context.Context, x Request, q *queue.Queue, in *spec.Failure) 
 
 func cancelItem(ctx context.Context, _ Request, q *queue.Queue, in *spec.FailedName) (*spec.FailedSettled, error) {
 	return &spec.FailedSettled{Queue: in.Name, ID: in.Item, Settled: "dropped"}, q.Cancel(ctx, in.Item)
+}
+
+func setItemAside(ctx context.Context, x Request, q *queue.Queue, in *spec.Aside) (*spec.ItemAside, error) {
+	id, session, err := q.ForceAside(ctx, in.Item, "set aside by "+in.By)
+	if err != nil {
+		return nil, err
+	}
+	return &spec.ItemAside{Queue: in.Name, ID: id, Session: session, Consumer: ConsumerName(x, session)}, nil
 }
 
 func listFailed(ctx context.Context, _ Request, q *queue.Queue, in *spec.PageNamed) (*spec.FailedItems, error) {

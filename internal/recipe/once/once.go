@@ -60,6 +60,7 @@ type State struct {
 // Taken is the error if the job must not be started now.
 type Taken struct {
 	Running bool    // the job is running
+	Overdue bool    // that run has outlasted its period
 	Owner   string  // who runs the job, or started the unfinished run
 	Since   op.Time // start of that run
 	Last    *Record // the run that has finished in this period; nil if there is none
@@ -68,6 +69,9 @@ type Taken struct {
 // Error returns the reason.
 func (t *Taken) Error() string {
 	switch {
+	case t.Overdue:
+		since := t.Since.Std().UTC().Format(time.RFC3339)
+		return fmt.Sprintf("%s has been running it since %s, longer than its period", t.Owner, since)
 	case t.Running:
 		return "it is already run by " + t.Owner
 	case t.Last != nil:
@@ -297,7 +301,7 @@ func (o *Once) record(n *op.Node) (*Record, error) {
 func (s State) Taken(atMostOnce bool) *Taken {
 	switch {
 	case s.Run != nil:
-		return &Taken{Running: true, Owner: s.Run.Owner, Since: s.Run.Since}
+		return &Taken{Running: true, Overdue: s.Period == nil, Owner: s.Run.Owner, Since: s.Run.Since}
 	case s.Period == nil:
 		return nil
 	case s.Last != nil && s.Last.Token == s.Period.Token:

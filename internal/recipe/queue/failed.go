@@ -10,7 +10,8 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Failed items: those that were received too often without being acknowledged.
+// Failed items: those that were received too often without being acknowledged, or that an
+// operator has set aside.
 
 // FailedDir is their directory, below the node of the queue.
 const FailedDir = queuenode.Failed
@@ -76,13 +77,20 @@ func (q *Queue) setAside(ctx context.Context, id string, claim op.Zxid, data []b
 func staysInQueue(err error) bool { return is(err, op.QuotaExceeded) || is(err, op.TooLarge) }
 
 func (q *Queue) makeFailed(ctx context.Context) error {
+	ops, err := q.makingFailed(ctx)
+	if err == nil {
+		_, err = q.conn.Do(ctx, &op.Txn{Then: ops})
+	}
+	return recipe.Unless(err, op.NodeExists)
+}
+
+func (q *Queue) makingFailed(ctx context.Context) ([]op.Op, error) {
 	dir, err := q.conn.Read(ctx, &op.Get{Path: q.dir}, op.ReadOptions{Level: op.Linearizable})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	// Recognised by fsm/accepted.go and access/finish.go.
-	_, err = q.conn.Do(ctx, &op.Txn{Then: []op.Op{&op.Create{Path: q.failed()}, q.failedQuota(limitsOf(dir.Data))}})
-	return recipe.Unless(err, op.NodeExists)
+	return []op.Op{&op.Create{Path: q.failed()}, q.failedQuota(limitsOf(dir.Data))}, nil
 }
 
 // Failed lists failed items, and reports whether there are more.

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"context"
 	"iter"
 
@@ -13,7 +14,8 @@ type Info struct {
 	Len     int64 // number of items, including claimed and delayed ones
 	Claimed int64
 	Delayed int64
-	Failed  int64 // number of failed items, which aren't included in Len
+	Failed  int64   // number of failed items, which aren't included in Len
+	Taken   op.Time // of the oldest claim; 0 if there is none
 	Zxid    op.Zxid
 }
 
@@ -54,6 +56,7 @@ func (q *Queue) Info(ctx context.Context, o op.ReadOptions) (Info, error) {
 			x.Delayed++
 		default:
 			x.Claimed++
+			x.Taken = min(cmp.Or(x.Taken, n.Stat.Ctime), n.Stat.Ctime)
 		}
 	}
 	x.Delayed = max(0, min(x.Delayed, x.Len-x.Claimed)) // the delay of an item that was received early remains

@@ -22,7 +22,8 @@
 // unless it was claimed or delayed at that moment, or the consumer refuses its last attempt (see Slots).
 //
 // If an item was received max_attempts times without being acknowledged, it is moved to the failed items, so that it
-// doesn't delay the others. This happens when it is returned or would be received again.
+// doesn't delay the others. This happens when it is returned or would be received again. An
+// operator can move it there at any time; see remove.go.
 //
 // With a backlog, an item takes one round trip to receive (two above 1 KiB), and one to
 // acknowledge. Over HTTP, receiving takes one more.
@@ -47,7 +48,6 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/recipe"
-	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -355,55 +355,8 @@ func (q *Queue) ended(id string, err error) error {
 func lostClaim(path string) error {
 	return &op.Error{
 		Code: op.NotHolder, Outcome: op.Decided, Path: path,
-		Detail: "the claim has ended: the item was acknowledged or returned, or the session has ended",
+		Detail: "the claim has ended: the item was acknowledged, returned or set aside, or the session has ended",
 	}
-}
-
-// Cancel deletes an item that no consumer has, with its delay. The error is no_node if there is no such item, or
-// precondition_failed if a consumer has it.
-func (q *Queue) Cancel(ctx context.Context, id string) error {
-	if err := recipe.CheckName(id); err != nil {
-		return err
-	}
-	_, err := attempt.Do(ctx, q.conn, func() ([]op.Op, error) { return q.cancelling(ctx, id) })
-	return err
-}
-
-func (q *Queue) cancelling(ctx context.Context, id string) (ops []op.Op, err error) {
-	var item *op.Stat
-	o := op.ReadOptions{Level: op.Linearizable}
-	for _, path := range []string{q.item(id), q.claim(id), q.count(id)} {
-		res, err := q.conn.Read(ctx, &op.Exists{Path: path}, o)
-		switch {
-		case err != nil:
-			return nil, err
-		case res.Stat == nil && item == nil:
-			return nil, attempt.Refuse(q.noItem(ctx, id))
-		case res.Stat == nil:
-			ops = append(ops, &op.Check{Path: path, If: op.Cond{Absent: true}})
-		case res.Stat.Kind == op.Ephemeral:
-			detail := fmt.Sprintf("the consumer with session %s has item %s", res.Stat.EphemeralOwner, id)
-			return nil, attempt.Refuse(&op.Error{Code: op.PreconditionFailed, Outcome: op.Decided, Path: q.item(id), Detail: detail})
-		default:
-			ops = append(ops, &op.Delete{Path: path, If: op.Cond{Version: op.AnyVersion, Mzxid: res.Stat.Mzxid}, Recursive: true})
-		}
-		item, o = cmp.Or(item, res.Stat), op.ReadOptions{Level: op.Eventual, MinZxid: res.Zxid}
-	}
-	delay, err := q.pushDelay(ctx, item.Czxid, o)
-	if delay != "" {
-		ops = append(ops, &op.Delete{Path: delay, If: op.Always})
-	}
-	return ops, err
-}
-
-// noItem returns the error for an item that can't be cancelled because it has left the queue.
-func (q *Queue) noItem(ctx context.Context, id string) error {
-	e := &op.Error{Code: op.NoNode, Outcome: op.Decided, Path: q.item(id), Detail: "the queue has no item " + id}
-	res, err := q.conn.Read(ctx, &op.Exists{Path: q.aside(id)}, op.ReadOptions{Level: op.Linearizable})
-	if err == nil && res.Stat != nil {
-		e.Detail = "item " + id + " is among the failed items; drop it instead"
-	}
-	return e
 }
 
 // Contents returns the directories of a queue, in an order in which they can be emptied in steps. The items come first,

@@ -30,7 +30,7 @@ func (q *Queue) Lost(ctx context.Context, d *Delivery) error {
 		return err
 	}
 	return &op.Error{
-		Code: op.NotHolder, Outcome: op.Decided, Path: q.item(d.ID), Detail: "another client has acknowledged, returned or deleted the item",
+		Code: op.NotHolder, Outcome: op.Decided, Path: q.item(d.ID), Detail: "another client has acknowledged, returned, set aside or deleted the item",
 	}
 }
 

@@ -1,0 +1,96 @@
+package recipecmd
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
+)
+
+// guessedVerbs are words that people try as subcommands of coord once.
+var guessedVerbs = []string{"ls", "list", "show", "status", "get", "stop", "kill", "cancel", "break", "rm"}
+
+// withJobList makes "coord once ls" list the jobs. It isn't a subcommand, because that would take
+// the name from a job, whose command line always has "--".
+func withJobList(g *command.Globals, c *cobra.Command) *cobra.Command {
+	check, run, list := c.Args, c.RunE, g.AsksForever(printJobs)
+	lists := func(args []string) bool { return c.ArgsLenAtDash() < 0 && slices.Equal(args, []string{"ls"}) }
+
+	c.Args = func(c *cobra.Command, args []string) error {
+		if lists(args) {
+			return nil
+		}
+		err := check(c, args)
+		if e, ok := errors.AsType[*command.Error](err); ok && c.ArgsLenAtDash() < 0 && len(args) > 0 && slices.Contains(guessedVerbs, args[0]) {
+			e.Err = errors.New("coord once has only the command ls, which takes no name")
+			e.Why = "to stop a run: coord rm /once/NAME/run; to run a program: coord once NAME -- CMD"
+			e.Next = command.Typed(c).SameService(c, "coord once ls")
+		}
+		return err
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if lists(args) {
+			return list(c, args)
+		}
+		return run(c, args)
+	}
+	return c
+}
+
+func printJobs(ctx context.Context, a *command.Invocation, _ []string) error {
+	var overdue []string
+	head := [][]string{{"JOB", "STATE", "RUN BY", "SINCE", "LAST RUN", "TOOK", "RESULT"}}
+	err := a.Listing("once", spec.Page{}, head, func(p spec.Page) ([]byte, string, [][]string, error) {
+		l, answer, err := command.Ask(ctx, a, spec.ListOnce, &p, a.ReadHeader())
+		if err != nil {
+			return nil, "", nil, command.Failed(err, "list the jobs")
+		}
+		known := map[string]*spec.Once{}
+		for i, job := range l.Details {
+			known[job.Once] = &l.Details[i]
+			if job.Run != nil && job.Run.Overdue {
+				overdue = append(overdue, job.Once)
+			}
+		}
+
+		body, rows, err := describeEach(ctx, a, "job", answer.Body, l.Names, func(ctx context.Context, name string) (_ *spec.Once, _ []string, err error) {
+			job := known[name]
+			if job == nil { // its error says why; members of release 0.9 send no details at all
+				if job, _, err = command.Ask(ctx, a, spec.ReadOnce, &spec.Named{Name: name}, a.ReadHeader()); err != nil {
+					return nil, nil, err
+				}
+			}
+			return job, jobRow(job), nil
+		})
+		return body, l.Next, rows, err
+	})
+	if err != nil || a.Output != "table" {
+		return err
+	}
+
+	for _, name := range overdue {
+		noteBelow(a, "the run of %q has outlasted its period; if it hangs, stop it with: %s", name, stopRun(a, name))
+	}
+	return nil
+}
+
+func jobRow(job *spec.Once) []string {
+	row := []string{command.Plain(job.Once), job.State, "-", "-", "-", "-", "-"}
+	if r := job.Run; r != nil {
+		copy(row[2:], []string{command.Plain(r.Owner), timeCell(r.Since)})
+	}
+	if r := job.Last; r != nil {
+		copy(row[4:], []string{timeCell(r.Began), tookText(r.Ended.Std().Sub(r.Began.Std())), command.Plain(r.Status)})
+	}
+	return row
+}
+
+// stopRun returns the command that stops the run of a job.
+func stopRun(a *command.Invocation, name string) string {
+	return proposal(a, "rm", recipenode.OnceDir+"/"+name+"/"+recipenode.Run)
+}
