@@ -3,6 +3,8 @@ package once_test
 import (
 	"context"
 	"errors"
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -56,6 +58,31 @@ func TestOnce(t *testing.T) {
 		}
 		if _, err := once.New(w.Session(), "x", 0).Begin(ctx); err == nil {
 			t.Error("started a run with a period of 0")
+		}
+	})
+}
+
+// TestOverdueRun: a start that is skipped logs a warning, but only after the period of the run.
+func TestOverdueRun(t *testing.T) {
+	clustertest.Run(t, 1, func(w *clustertest.World) {
+		ctx := w.Context()
+		clustertest.Must(once.New(w.Session(), "job", time.Minute, once.Owner("web-2")).Begin(ctx))
+		var log strings.Builder
+		warnings := slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})
+		s := clustertest.Must(w.Cluster.Client(w.T, coord.WithLogger(slog.New(warnings))).Session(ctx))
+		job := once.New(s, "job", time.Minute)
+
+		if err := job.Do(ctx, nil); !errors.Is(err, once.ErrRunning) || log.Len() > 0 {
+			t.Errorf("within the period: %v, with the log %q; want ErrRunning and no log", err, &log)
+		}
+
+		time.Sleep(2 * time.Minute) // virtual
+		err := job.Do(ctx, nil)
+		if !errors.Is(err, once.ErrRunning) || !strings.Contains(err.Error(), "longer than its period") {
+			t.Errorf("after the period: %v, want ErrRunning with that fact", err)
+		}
+		if !strings.Contains(log.String(), "job=job owner=web-2") {
+			t.Errorf("after the period, the log is %q, want a warning with the job and its owner", &log)
 		}
 	})
 }

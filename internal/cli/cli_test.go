@@ -130,7 +130,7 @@ var masks = []struct {
 	re *regexp.Regexp
 	to string
 }{
-	{regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z`), "TIME"},
+	{regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{3})?Z`), "TIME"},
 	{regexp.MustCompile(`c-[0-9a-f]{16}`), "c-ID"},
 	{regexp.MustCompile(`http://127\.0\.0\.1:\d+`), "URL"},
 	{regexp.MustCompile(`(secret +|SESSION_SECRET=)[A-Za-z0-9_-]{22}`), "${1}SECRET"},

@@ -98,6 +98,9 @@ func (table holderTable) playColumn(t *testing.T, ending holders.Ending, startin
 	if ending.TermsOnly {
 		kinds = []grantKind{termGrant}
 	}
+	if ending.ItemsOnly {
+		kinds = []grantKind{itemGrant}
+	}
 	col := &holderColumn{cluster: &cluster{t: t}}
 	func() {
 		starting <- struct{}{}

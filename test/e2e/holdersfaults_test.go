@@ -56,6 +56,7 @@ var holderFaults = map[string]holderFault{
 
 	"grant is broken":                   {strike: eachCell(breakGrant), stops: true},
 	"grant is broken during a download": {strike: inTurn(congestDown, eachCell(breakGrant)), stops: true},
+	"item is failed and retried":        {strike: eachCell(failAndRetry), stops: true},
 	"session is killed":                 {strike: eachCell(killSession), stops: true},
 	"program is paused":                 {strike: pauseHolders, stops: true},
 }
@@ -212,6 +213,11 @@ func breakGrant(cell *holderCell) {
 		cell.col.t.Fatalf("the session of the %s is %s, want one node", cell, text)
 	}
 	cell.col.operate("DELETE", "/v1/nodes"+session.Nodes[0], "")
+}
+
+func failAndRetry(cell *holderCell) {
+	cell.col.operate("POST", "/v1/queues/"+cell.name+"/items/99-0000000000/set-aside", "")
+	cell.col.operate("POST", "/v1/queues/"+cell.name+"/failed/99-0000000000/return", "")
 }
 
 func killSession(cell *holderCell) { cell.col.operate("DELETE", "/v1/sessions/"+cell.session(), "") }

@@ -40,6 +40,7 @@ type Ending struct {
 	Harmless  bool          // the holder must not be told to stop
 	Exception string        // "" if the two must not overlap
 	TermsOnly bool
+	ItemsOnly bool
 }
 
 // Endings are the columns.
@@ -78,6 +79,7 @@ var Endings = []Ending{
 
 	{Name: "grant is broken", Within: prompt, Exception: Force},
 	{Name: "grant is broken during a download", Within: prompt, Exception: Force},
+	{Name: "item is failed and retried", Within: prompt, Exception: Force, ItemsOnly: true},
 	{Name: "session is killed", Within: prompt, Exception: Force},
 	{Name: "program releases early", Within: prompt, Exception: Abandoned},
 	{Name: "program is paused", Within: prompt, Exception: Late},

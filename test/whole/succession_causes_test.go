@@ -51,6 +51,7 @@ var causes = map[string]cause{
 
 	"grant is broken":                   {strike: each((*worker).deleteNode)},
 	"grant is broken during a download": {strike: inTurn(congest(false), each((*worker).deleteNode))},
+	"item is failed and retried":        {strike: each((*worker).failAndRetry)},
 	"session is killed":                 {strike: each(func(h *worker) { h.administer("DELETE", "/v1/sessions/"+h.session, "") })},
 	"program releases early":            {each((*worker).releaseEarly), []string{renewalRow, holdRow, socketRow}},
 	"program is paused":                 {each((*worker).pause), []string{goRow, keeperRow, renewalRow, socketRow}},
@@ -161,6 +162,11 @@ func (h *worker) releaseEarly() {
 }
 
 // deleteNode deletes the holder's node, which all ways to break a grant come down to.
+func (h *worker) failAndRetry() {
+	h.administer("POST", h.thing.url+"/items/99-0000000000/set-aside", "")
+	h.administer("POST", h.thing.url+"/failed/99-0000000000/return", "")
+}
+
 func (h *worker) deleteNode() {
 	var session struct{ Nodes []string }
 	h.must("read a session", json.Unmarshal(h.administer("GET", "/v1/sessions/"+h.session, ""), &session))

@@ -105,7 +105,8 @@ func (s *succession) play(w *world) {
 	cause := causes[s.Name]
 	for _, r := range rows {
 		for _, k := range r.kinds {
-			if (k == term || !s.TermsOnly) && (cause.rows == nil || slices.Contains(cause.rows, r.name)) {
+			applies := (k == term || !s.TermsOnly) && (k == item || !s.ItemsOnly)
+			if applies && (cause.rows == nil || slices.Contains(cause.rows, r.name)) {
 				s.addWorker(r.name, k)
 			}
 		}

@@ -62,6 +62,9 @@ func describeEach[T any](
 			a.Warn("%s %q is left out: %s", what, names[i], command.Reason(r.err))
 		}
 	}
+	if a.Output != "json" {
+		return page, rows, nil
+	}
 
 	fields := map[string]any{}
 	if err := json.Unmarshal(page, &fields); err != nil {

@@ -107,7 +107,8 @@ Exit code 3: there is no such item.`,
 				in.Item = id
 				x, answer, err := command.AskToDelete(ctx, a, spec.SetItemAside, in, command.WriteOptions{})
 				if err != nil {
-					return withNextStep(command.Failed(err, "fail item %s of queue %q", id, in.Name), command.Proposal("queues show", in.Name), op.NoNode)
+					err = withNextStep(command.Failed(err, "fail item %s of queue %q", id, in.Name), command.Proposal("queues show", in.Name), op.NoNode)
+					return withNextStep(err, command.Proposal("queues failed", in.Name), op.QuotaExceeded)
 				}
 
 				said := x.ID + " is among the failed items"

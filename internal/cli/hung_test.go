@@ -1,0 +1,189 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/op"
+)
+
+// asTeam closes the cluster, and lets the commands use the account shop, which has only the rights
+// of the guide to teams. It returns the headers of a lease of that account, named "night job".
+func (d *drill) asTeam(t *testing.T) []string {
+	token := strings.TrimSpace(d.must("coord accounts add shop"))
+	d.must("coord accounts add ops")
+	d.must("coord rules set / ops=admin")
+	d.must("coord rules set /once/shop- --prefix shop=write")
+	d.must("coord rules set /queues/shop- --prefix shop=write")
+	t.Setenv("COORD_USER", "")
+	t.Setenv("COORD_PASSWORD", "")
+	t.Setenv("COORD_TOKEN", token)
+
+	_, header := d.leaseOf(token)
+	return header
+}
+
+// expect sends a request to n1, and checks its status.
+func (d *drill) expect(status int, method, path string, header ...string) []byte {
+	d.Helper()
+	w := d.nodes[0].request(method, path, "", header...)
+	if w.Code != status {
+		d.Fatalf("%s %s: got %d %s, want %d", method, path, w.Code, w.Body, status)
+	}
+	return w.Body.Bytes()
+}
+
+// TestHungRun: a team finds a run that has outlasted its period, and stops it.
+func TestHungRun(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		d.send("POST", "/v1/once/billing?every=1h", "")
+		lease := d.asTeam(t)
+		d.expect(http.StatusCreated, "POST", "/v1/once/shop-invoices?every=1h&owner=web-1", lease...)
+		d.expect(http.StatusOK, "POST", "/v1/once/shop-invoices/end?status=exit+code+1", lease...)
+		d.expect(http.StatusCreated, "POST", "/v1/once/shop-backup?every=1m&owner=web-2", lease...)
+
+		isOverdue := func() bool {
+			var skipped spec.NotBegun
+			d.check(json.Unmarshal(d.expect(http.StatusOK, "POST", "/v1/once/shop-backup?every=1m", lease...), &skipped))
+			return skipped.Overdue
+		}
+		if isOverdue() {
+			d.Error("the run is overdue within its period")
+		}
+		d.lacks("coord once ls", "outlasted")
+
+		time.Sleep(2 * time.Minute)
+		if !isOverdue() {
+			d.Error("the run isn't overdue after its period")
+		}
+		d.shows(d.shell("coord once ls"), `
+JOB STATE RUN BY SINCE LAST RUN TOOK RESULT
+shop-backup running web-2 2000-…Z - - -
+shop-invoices done - - 2000-…Z …s exit code 1
+1 more not shown
+the run of "shop-backup" has outlasted its period…: coord rm /once/shop-backup/run`)
+
+		d.must("coord rm /once/shop-backup/run")
+		d.expect(http.StatusConflict, "POST", "/v1/once/shop-backup/end", lease...)
+		d.shows(d.shell("coord once ls"), "shop-backup due")
+	})
+}
+
+// TestJobListInPages: the JSON has the details of all pages, and a damaged job hides no other.
+func TestJobListInPages(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		const jobs = 1200
+		d.createEach("/once/job-%04d", jobs)
+		d.must("coord create /once/job-0007/last junk")
+
+		r := d.shell("coord once ls -o json")
+		var all spec.OnceNames
+		d.check(json.Unmarshal([]byte(r.out), &all))
+		if r.code != 0 || len(all.Names) != jobs || len(all.Details) != jobs-1 {
+			d.Errorf("exit code %d with %d names and %d details, want 0 with %d and one less", r.code, len(all.Names), len(all.Details), jobs)
+		}
+		d.shows(r, `WARNING: job "job-0007" is left out…isn't the record of a run`)
+	})
+}
+
+// TestHungItem: a team finds an item that has been taken for long, and fails it.
+func TestHungItem(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		lease := d.asTeam(t)
+		d.must("coord queues push shop-mail damaged")
+		d.must("coord queues push shop-mail next")
+		var got spec.Received
+		d.check(json.Unmarshal(d.expect(http.StatusCreated, "POST", "/v1/queues/shop-mail/receive", lease...), &got))
+		d.lacks("coord queues show shop-mail", "queues fail")
+
+		time.Sleep(time.Hour + time.Minute)
+		d.shows(d.shell("coord queues ls"), "TAKEN FOR WAITING SINCE\nshop-mail 2 1 1h1m0s 2000-01-01T00:00:")
+		d.shows(d.shell("coord queues ls -o json"), `"details":[{"queue":"shop-mail","length":2…"oldest":"2000-…"queues":["shop-mail"]`)
+		d.shows(d.shell("coord queues show shop-mail"), `
+TAKEN BY TAKEN FOR ITEM
+night job 1h1m0s "damaged"
+if its job hangs: coord queues fail shop-mail 99-0000000000`)
+		d.shows(d.shell("coord queues cancel shop-mail "+got.ID), "if its job hangs: coord queues fail shop-mail 99-0000000000")
+
+		d.shows(d.shell("coord queues fail shop-mail "+got.ID), "99-0000000000 is among the failed items; night job was told to stop")
+		d.shows(d.shell("coord queues failed shop-mail"), `99-0000000000 0 2000-… 1 2000-…set aside by …"damaged"`)
+
+		// The old worker can't end the item, also after it is back in the queue.
+		for range 2 {
+			d.expect(http.StatusConflict, "PUT", got.Renew, lease...)
+			d.expect(http.StatusConflict, "DELETE", got.Ack, lease...)
+			d.shell("coord queues retry shop-mail --all")
+		}
+		d.shows(d.shell("coord queues pop shop-mail --try"), "damaged")
+	})
+}
+
+// TestFailItemInEachState: nothing of the item stays in the queue, and no failed item is replaced.
+func TestFailItemInEachState(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		d.must("coord queues limits jobs --retry-delay 1h")
+		d.must("coord queues push jobs retried")
+		var got spec.Received
+		d.check(json.Unmarshal(d.expect(http.StatusCreated, "POST", "/v1/queues/jobs/receive"), &got))
+		d.send("POST", fmt.Sprintf("/v1/queues/jobs/items/%s/fail?token=%d", got.ID, got.Token), "")
+		d.must("coord queues push jobs delayed --delay 1h")
+		d.must("coord queues push jobs waiting")
+
+		d.lacks("coord queues fail jobs 99-0000000000 99-0000000001 99-0000000002", "told to stop")
+		for _, dir := range []string{"items", "claims", "attempts"} {
+			if left := d.do(&op.Exists{Path: "/queues/jobs/" + dir}).Stat.NumChildren; left != 0 {
+				d.Errorf("%s has %d nodes, want none", dir, left)
+			}
+		}
+		d.shows(d.shell("coord queues fail jobs 99-0000000002"), "is among the failed items, where you can retry or drop it")
+
+		// Ids begin at 0 again without the directory.
+		d.must("coord rm /queues/jobs/items")
+		d.must("coord queues push jobs again")
+		d.shows(d.shell("coord queues fail jobs 99-0000000000"), "99-00000000000 is among")
+		d.shows(d.shell("coord queues failed jobs"), "\"retried\"\n\"again\"\n\"delayed\"\n\"waiting\"")
+	})
+}
+
+// TestFailItemWithoutRoom: the item stays with its worker, and the message names the way out.
+func TestFailItemWithoutRoom(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		d.must("coord queues limits jobs --items 1")
+		d.must("coord queues push jobs first")
+		d.must("coord queues fail jobs 99-0000000000")
+		d.must("coord queues push jobs second")
+		d.expect(http.StatusCreated, "POST", "/v1/queues/jobs/receive?ttl=1h")
+
+		d.shows(d.shell("coord queues fail jobs 99-0000000001"), "too many failed items; retry or drop some\ncoord queues failed jobs")
+		d.shows(d.shell("coord queues ls"), "jobs 1 1 1")
+
+		// A quota above the queue can't refuse the move.
+		d.must("coord queues drop jobs --all")
+		d.must("coord quotas set /queues --hard-count 1")
+		d.must("coord queues fail jobs 99-0000000001")
+	})
+}
+
+// TestSetAsideIsRepeatable: a retry gets the first response, and leaves an item that is back alone.
+func TestSetAsideIsRepeatable(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		d.must("coord queues push jobs x")
+		d.expect(http.StatusCreated, "POST", "/v1/queues/jobs/receive?ttl=1h")
+		setAside := func() string {
+			return string(d.expect(http.StatusOK, "POST", "/v1/queues/jobs/items/99-0000000000/set-aside", "Idempotency-Key", "k"))
+		}
+
+		first := setAside()
+		second := setAside()
+		d.must("coord queues retry jobs --all")
+		if third := setAside(); !strings.Contains(first, `"session"`) || second != first || third != first {
+			d.Errorf("the responses are %s, %s and %s, want the same with a session", first, second, third)
+		}
+		d.shows(d.shell("coord queues pop jobs --try"), "x")
+	})
+}
