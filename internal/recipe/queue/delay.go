@@ -30,11 +30,20 @@ const (
 
 func delaysPush(n *op.Node) bool { return strings.HasPrefix(op.Base(n.Path), queuenode.PushDelay) }
 
-// pushDelay returns the path of the delay that was created at czxid, or "". Sequence numbers and czxids rise together, so a
-// binary search finds it.
+// pushDelay returns the path of the delay that was created at czxid, or "".
 func (q *Queue) pushDelay(ctx context.Context, czxid op.Zxid, o op.ReadOptions) (string, error) {
+	first, err := q.firstPushDelay(ctx, czxid, o)
+	if first == nil || first.Stat.Czxid != czxid {
+		return "", err
+	}
+	return first.Path, nil
+}
+
+// firstPushDelay returns the first delay of a push at czxid or later, or nil. Sequence numbers and
+// czxids rise together, so a binary search finds it.
+func (q *Queue) firstPushDelay(ctx context.Context, czxid op.Zxid, o op.ReadOptions) (first *op.Node, err error) {
 	for low, high := int64(0), int64(op.MaxSequence); low <= high; {
-		from := low // of the first read, which usually shows that there is no such delay
+		from := low // of the first read, which usually shows that there is no earlier delay
 		if low > 0 {
 			from = low + (high-low)/2
 		}
@@ -42,16 +51,16 @@ func (q *Queue) pushDelay(ctx context.Context, czxid op.Zxid, o op.ReadOptions) 
 		res, err := q.conn.Read(ctx, &op.Children{Path: q.claims(), After: after, Limit: 1, WithStat: true}, o)
 		switch {
 		case err != nil:
-			return "", recipe.Unless(err, op.NoNode)
-		case len(res.Nodes) == 0 || !delaysPush(&res.Nodes[0]) || res.Nodes[0].Stat.Czxid > czxid:
+			return nil, recipe.Unless(err, op.NoNode)
+		case len(res.Nodes) == 0 || !delaysPush(&res.Nodes[0]):
 			high = from - 1
 		case res.Nodes[0].Stat.Czxid < czxid:
 			low = from + 1
 		default:
-			return res.Nodes[0].Path, nil
+			first, high = &res.Nodes[0], from-1
 		}
 	}
-	return "", nil
+	return first, nil
 }
 
 // dueOf returns when a delay ends, by the leader's wall clock. It is for people.

@@ -3,9 +3,11 @@ package queue_test
 import (
 	"context"
 	"errors"
+	"strconv"
 	"testing"
 	"time"
 
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/internal/recipe/recipetest"
 	"github.com/coord-kv/coord/op"
@@ -90,5 +92,59 @@ func testNoDelay(t *testing.T, w *recipetest.World) {
 	}
 	if x, err := q.Info(ctx, op.ReadOptions{Level: op.Linearizable}); err != nil || x.Len != 1 || x.Claimed != 1 || x.Delayed != 0 {
 		t.Errorf("%+v, %v", x, err)
+	}
+}
+
+// nodeCounter counts the nodes that listings return.
+type nodeCounter struct {
+	recipe.Conn
+	nodes int
+}
+
+func (c *nodeCounter) Read(ctx context.Context, o op.Op, ro op.ReadOptions) (*op.Result, error) {
+	res, err := c.Conn.Read(ctx, o, ro)
+	if err == nil {
+		c.nodes += len(res.Nodes)
+	}
+	return res, err
+}
+
+// TestListManyDelayedItems: each page has the delays of its items, without reading all others.
+func TestListManyDelayedItems(t *testing.T) {
+	const items, perPage = 6000, 500
+	ctx, now := t.Context(), op.ReadOptions{Level: op.Linearizable}
+	c := &nodeCounter{Conn: recipetest.New(1).Open()}
+	q, err := queue.New(c, "jobs")
+	if err != nil {
+		t.Fatal(err)
+	}
+	delay := func(n int) time.Duration { return time.Duration(n%7) * time.Hour }
+	for n := range items {
+		if _, err := q.PushWith(ctx, []byte(strconv.Itoa(n)), queue.Pushing{Priority: n % 2, Delay: delay(n)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	p := queue.Page{Limit: perPage}
+	for range items / perPage {
+		list, _, _, err := q.Items(ctx, p, now)
+		if err != nil || len(list) != perPage {
+			t.Fatalf("Items(%+v) has %d items and the error %v, want %d", p, len(list), err, perPage)
+		}
+		for _, x := range list {
+			n, _ := strconv.Atoi(string(x.Data))
+			if got := max(0, x.Due.Std().Sub(x.Pushed.Std())); got != delay(n) {
+				t.Fatalf("item %s has the delay %s, want %s", x.ID, got, delay(n))
+			}
+		}
+		p.After = list[perPage-1].ID
+	}
+	if c.nodes > 5*items {
+		t.Errorf("listing %d items has read %d nodes, want at most five for each", items, c.nodes)
+	}
+
+	c.nodes = 0
+	if x, err := q.Info(ctx, now); err != nil || x.Delayed != items*6/7 || c.nodes > items/10 {
+		t.Errorf("Info = %+v, %v after reading %d nodes; want %d delayed items, without reading them", x, err, c.nodes, items*6/7)
 	}
 }

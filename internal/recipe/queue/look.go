@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"iter"
+	"maps"
+	"slices"
 
 	"github.com/coord-kv/coord/op"
 )
@@ -47,19 +49,23 @@ func (q *Queue) Info(ctx context.Context, o op.ReadOptions) (Info, error) {
 	if err != nil || x.Claimed == 0 {
 		return x, err
 	}
+
+	// The delays of pushes sort last. They can be many, so they aren't read.
+	nodes := x.Claimed
 	x.Claimed = 0
 	for n, err := range q.children(ctx, op.Children{Path: q.claims()}, op.ReadOptions{Level: op.Eventual, MinZxid: x.Zxid}) {
-		switch {
-		case err != nil:
+		if err != nil {
 			return Info{}, err
-		case n.Stat.Kind == op.TTL:
-			x.Delayed++
-		default:
+		}
+		if delaysPush(&n) {
+			break
+		}
+		if n.Stat.Kind != op.TTL {
 			x.Claimed++
 			x.Taken = min(cmp.Or(x.Taken, n.Stat.Ctime), n.Stat.Ctime)
 		}
 	}
-	x.Delayed = max(0, min(x.Delayed, x.Len-x.Claimed)) // the delay of an item that was received early remains
+	x.Delayed = max(0, min(nodes, x.Len)-x.Claimed) // the delay of an item that was received early remains
 	return x, nil
 }
 
@@ -102,31 +108,53 @@ func (q *Queue) Items(ctx context.Context, p Page, o op.ReadOptions) (list []Ite
 	if len(list) == 0 {
 		return nil, res.More, at, nil
 	}
+
+	// Each of these reads ends with the page, or listing a queue would take quadratic time.
 	o = op.ReadOptions{Level: op.Eventual, MinZxid: at}
-	for n, err := range q.children(ctx, op.Children{Path: q.claims(), After: p.After, WithData: true}, o) {
-		if err != nil {
-			return nil, false, 0, err
+	last := list[len(list)-1].ID
+	for _, dir := range []string{q.claims(), q.counts()} {
+		for n, err := range q.children(ctx, op.Children{Path: dir, After: p.After, WithData: true}, o) {
+			if err != nil {
+				return nil, false, 0, err
+			}
+			id := op.Base(n.Path)
+			if i, ok := place[id]; ok && dir == q.claims() {
+				list[i].setClaim(&n)
+			} else if ok {
+				list[i].Attempts = attemptsOf(&n.Stat)
+			}
+			if id >= last {
+				break
+			}
 		}
-		if i, ok := place[op.Base(n.Path)]; ok {
-			list[i].setClaim(&n)
-		} else if i, ok := pushed[n.Stat.Czxid]; ok && delaysPush(&n) && list[i].Claim == 0 {
+	}
+	if err := q.addPushDelays(ctx, list, pushed, o); err != nil {
+		return nil, false, 0, err
+	}
+	return list, res.More, at, nil
+}
+
+// addPushDelays sets when the items are due that no consumer has. pushed has their indexes by czxid.
+func (q *Queue) addPushDelays(ctx context.Context, list []Item, pushed map[op.Zxid]int, o op.ReadOptions) error {
+	pushes := slices.Sorted(maps.Keys(pushed))
+	first, err := q.firstPushDelay(ctx, pushes[0], o)
+	if first == nil {
+		return err
+	}
+
+	add := func(n *op.Node) {
+		if i, ok := pushed[n.Stat.Czxid]; ok && list[i].Claim == 0 {
 			list[i].Due = dueOf(&n.Stat)
 		}
 	}
-	last := list[len(list)-1].ID
-	for n, err := range q.children(ctx, op.Children{Path: q.counts(), After: p.After}, o) {
-		if err != nil {
-			return nil, false, 0, err
+	add(first)
+	for n, err := range q.children(ctx, op.Children{Path: q.claims(), After: op.Base(first.Path)}, o) {
+		if err != nil || !delaysPush(&n) || n.Stat.Czxid > pushes[len(pushes)-1] {
+			return err
 		}
-		id := op.Base(n.Path)
-		if i, ok := place[id]; ok {
-			list[i].Attempts = attemptsOf(&n.Stat)
-		}
-		if id >= last {
-			break
-		}
+		add(&n)
 	}
-	return list, res.More, at, nil
+	return nil
 }
 
 // setClaim adds what the item's node among the claims says.
@@ -156,10 +184,14 @@ func (q *Queue) Claimant(ctx context.Context, id string, claim op.Zxid, o op.Rea
 	return res.Stat.EphemeralOwner, nil
 }
 
+// childrenAtOnce bounds what is read in vain if a caller stops early.
+const childrenAtOnce = 500
+
 // children yields the children that r selects, with their stats. A directory that doesn't exist has none.
 func (q *Queue) children(ctx context.Context, r op.Children, o op.ReadOptions) iter.Seq2[op.Node, error] {
 	return func(yield func(op.Node, error) bool) {
-		for r.WithStat = true; ; {
+		r.WithStat, r.Limit = true, childrenAtOnce
+		for {
 			res, err := q.conn.Read(ctx, new(r), o)
 			if is(err, op.NoNode) {
 				return
