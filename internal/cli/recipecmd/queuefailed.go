@@ -12,6 +12,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/protocol/manual"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/op"
 )
@@ -107,8 +108,7 @@ Exit code 3: there is no such item.`,
 				in.Item = id
 				x, answer, err := command.AskToDelete(ctx, a, spec.SetItemAside, in, command.WriteOptions{})
 				if err != nil {
-					err = withNextStep(command.Failed(err, "fail item %s of queue %q", id, in.Name), command.Proposal("queues show", in.Name), op.NoNode)
-					return withNextStep(err, command.Proposal("queues failed", in.Name), op.QuotaExceeded)
+					return notFailed(err, in)
 				}
 
 				said := x.ID + " is among the failed items"
@@ -120,6 +120,17 @@ Exit code 3: there is no such item.`,
 			return nil
 		}),
 	})
+}
+
+func notFailed(err error, in *spec.Aside) error {
+	failure := command.Failed(err, "fail item %s of queue %q", in.Item, in.Name)
+	switch {
+	case isAny(err, op.QuotaExceeded):
+		return withNextStep(failure, command.Proposal("queues failed", in.Name), op.QuotaExceeded)
+	case isAny(err, op.Unsupported): // members of release 0.9 lack the route
+		return withNextStep(failure, "upgrade the members to release 0.10; see "+manual.Ref("docs/upgrading.md"), op.Unsupported)
+	}
+	return withNextStep(failure, command.Proposal("queues show", in.Name), op.NoNode)
 }
 
 // settleEach sends a request for each item, until one fails. lister is the command that shows such items.
