@@ -240,12 +240,13 @@ groups:
           runbook: coord manual runbooks CoordHeartbeatSlackLow
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordheartbeatslacklow
       - alert: CoordLockWaitLong
-        expr: >-
-          max without (instance) (coord_lock_oldest_waiter_seconds) > 600
-        for: 5m
+        expr: >- # over HTTP, a waiter asks anew after 10 minutes, and its time begins again at 0
+          max without (instance) (max_over_time(coord_lock_oldest_waiter_seconds[11m])) > 530
+          and max without (instance) (coord_lock_oldest_waiter_seconds) > 0
+        for: 6m
         labels: {severity: warning}
         annotations:
-          summary: "Somebody has waited {{ $value | humanizeDuration }} for a lock."
+          summary: "Somebody has waited at least {{ $value | humanizeDuration }} for a lock."
           runbook: coord manual runbooks CoordLockWaitLong
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordlockwaitlong
       - alert: CoordQueueBacklog

@@ -257,9 +257,42 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: coord}
             exp_annotations:
-              summary: "Somebody has waited 20m 0s for a lock."
+              summary: "Somebody has waited at least 20m 0s for a lock."
               runbook: coord manual runbooks CoordLockWaitLong
               runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordlockwaitlong
+  - name: a client asks anew for a lock every ten minutes, and gets it after 35
+    interval: 1m
+    input_series:
+      - {series: 'coord_lock_oldest_waiter_seconds{job="coord", instance="n1"}', values: "1+60x9 1+60x9 1+60x9 1+60x4 0x10"}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: CoordLockWaitLong, exp_alerts: []}
+      - eval_time: 15m
+        alertname: CoordLockWaitLong
+        exp_alerts:
+          - exp_labels: {severity: warning, job: coord}
+            exp_annotations:
+              summary: "Somebody has waited at least 9m 1s for a lock."
+              runbook: coord manual runbooks CoordLockWaitLong
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordlockwaitlong
+      - eval_time: 30m
+        alertname: CoordLockWaitLong
+        exp_alerts:
+          - exp_labels: {severity: warning, job: coord}
+            exp_annotations:
+              summary: "Somebody has waited at least 9m 1s for a lock."
+              runbook: coord manual runbooks CoordLockWaitLong
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordlockwaitlong
+      - {eval_time: 35m, alertname: CoordLockWaitLong, exp_alerts: []}
+  - name: waits for locks end in time
+    interval: 1m
+    input_series:
+      - {series: 'coord_lock_oldest_waiter_seconds{job="busy", instance="n1"}', values: "20x30"}
+      - {series: 'coord_lock_oldest_waiter_seconds{job="slow", instance="n1"}', values: "1+60x7 1+60x7 1+60x7 1+60x7"}
+      - {series: 'coord_lock_oldest_waiter_seconds{job="once", instance="n1"}', values: "1+60x12 0x20"}
+    alert_rule_test:
+      - {eval_time: 12m, alertname: CoordLockWaitLong, exp_alerts: []}
+      - {eval_time: 16m, alertname: CoordLockWaitLong, exp_alerts: []}
+      - {eval_time: 30m, alertname: CoordLockWaitLong, exp_alerts: []}
   - name: locks are lost, on several members and for several reasons
     interval: 1m
     input_series:
