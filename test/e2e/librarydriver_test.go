@@ -117,6 +117,11 @@ func (d *driver) expectExit() {
 	}
 }
 
+// processName returns the name that the library gives its leases and grants.
+func (d *driver) processName() string {
+	return fmt.Sprint(orPanic(os.Hostname()), ":", d.cmd.Process.Pid)
+}
+
 func (d *driver) paused() bool { return testenv.ProcessState(d.cmd.Process.Pid) == "T" }
 func (d *driver) resume()      { d.cmd.Process.Signal(syscall.SIGCONT) }
 

@@ -37,6 +37,29 @@ func libraryLostItem(s *stage) {
 	item.is(dict{"attempts": 1})
 }
 
+// librarySetAside has an operator who finds a hung job's process, and fails its item.
+func librarySetAside(s *stage) {
+	c, queue := s.client(nil), "/v1/queues"+s.dir
+	worker, hung := s.hold(c, "work", aBlock, nil)
+	s.settle()
+	claim := s.operate("GET", "/v1/nodes/queues"+s.dir+"/claims/"+hung.text("id"), "")
+	lease := s.operate("GET", fmt.Sprint("/v1/sessions/", claim["stat"].(dict)["ephemeral_owner"]), "")
+	if want := c.driver.processName(); lease["name"] != want {
+		s.t.Errorf("the worker's lease is %v; want the name %s", lease, want)
+	}
+
+	s.force("POST", queue+"/items/"+hung.text("id")+"/set-aside")
+	hung.do("lost")
+	hung.try("check").raises("GrantLostError")
+	hung.do("end")
+	s.awaitWarning(c.driver, "lost item "+hung.text("id"))
+
+	s.push("next")
+	worker.granted().is(dict{"data": "b:next"}).do("end")
+	s.awaitList(queue+"/items", "items", 0)
+	s.awaitList(queue+"/failed", "items", 1)
+}
+
 // libraryFutures has functions that return before their work is done, which then fails.
 func libraryFutures(s *stage) {
 	c := s.client(nil)

@@ -28,6 +28,25 @@ func libraryOnce(s *stage) {
 	c.do("once", s.name, aBlock, hourly).is(false)
 }
 
+// libraryOnceOverdue shows that only a run that has outlasted its period makes a start warn.
+func libraryOnceOverdue(s *stage) {
+	c := s.client(nil)
+	_, run := s.hold(c, "once", aBlock, nil)
+	c.do("once", s.name, aBlock, hourly).is(false)
+
+	s.force("DELETE", "/v1/nodes/once"+s.dir+"/period") // as its expiry does
+	c.do("once", s.name, aBlock, hourly).is(false)
+	since := s.read("once").Value.(dict)["run"].(dict)["since"]
+	s.awaitWarning(c.driver, fmt.Sprintf("skipping job %s: %s has been running it since %s, longer than its period; "+
+		"if it hangs, stop it with: coord rm /once/%[1]s/run\n", s.name, c.driver.processName(), since))
+	if log := c.driver.log.String(); strings.Count(log, "skipping") != 1 {
+		s.t.Errorf("the warnings are:\n%s\nwant none for the start within the period", log)
+	}
+
+	s.force("DELETE", "/v1/nodes/once"+s.dir+"/run")
+	run.do("lost")
+}
+
 // libraryOnceLost ends the lease of a run. A renewal reveals that, or only the end of the job.
 func libraryOnceLost(s *stage) {
 	c := s.client(nil)

@@ -136,99 +136,6 @@ var Alarm = class {
   }
 };
 
-// src/grant.js
-var fences = /* @__PURE__ */ new WeakMap();
-var Held = class {
-  static {
-    __name(this, "Held");
-  }
-  fence = "";
-  attempted = false;
-  // a block has begun, and wasn't interrupted by a stop
-  expired = false;
-  // the clock has ended it, and not a response
-  trouble = "";
-  // why the last renewal has failed
-  #lost = false;
-  #controller = new AbortController();
-  #deadline = Infinity;
-  /** @type {NodeJS.Timeout | undefined} */
-  #timer;
-  /** @param {string} what @param {import("./values.js").Json} response */
-  constructor(what, response) {
-    this.what = response.ack ? `item ${response.id} of ${what}` : what;
-    this.response = response;
-    const signal = /* @__PURE__ */ __name(() => this.signal, "signal");
-    this.grant = {
-      token: BigInt(response.token ?? response.term),
-      check: /* @__PURE__ */ __name(() => signal().throwIfAborted(), "check"),
-      get signal() {
-        return signal();
-      }
-    };
-  }
-  /** This reads the clock itself: after a pause, the work may run before any timer. */
-  get signal() {
-    if (now() >= this.#deadline) this.#expire();
-    return this.#controller.signal;
-  }
-  /** An interrupted grant stays valid, so that no other holder begins while its block runs. */
-  get valid() {
-    if (now() >= this.#deadline) this.#expire();
-    return !this.#lost;
-  }
-  async signalled() {
-    const { signal } = this;
-    if (!signal.aborted) await new Promise((resolve2) => signal.addEventListener("abort", resolve2));
-  }
-  /** @param {number} deadline */
-  extend(deadline) {
-    if (!this.valid) return;
-    this.#deadline = deadline;
-    this.trouble = "";
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#expire(), Math.max(deadline - now(), 0));
-  }
-  interrupt() {
-    if (this.signal.aborted) return;
-    this.attempted = false;
-    this.#abort("closed", "its function was told to stop");
-  }
-  /** Returns the signal's reason. @param {string} code @param {string} detail */
-  lose(code, detail) {
-    this.#lost = true;
-    clearTimeout(this.#timer);
-    this.#abort(code, detail);
-    return this.#controller.signal.reason;
-  }
-  /** Copies the signal's reason, which the cause may itself refer to. @param {unknown} cause */
-  lossWith(cause) {
-    const { reason } = this.signal;
-    if (cause === reason) return reason;
-    const { code, message, hint } = reason;
-    const loss = new GrantLostError(code, message.replace(`${code}: `, ""), hint);
-    return Object.assign(loss, { cause });
-  }
-  /** @param {string} code @param {string} detail */
-  #abort(code, detail) {
-    if (this.#controller.signal.aborted) return;
-    const hint = "Stop the work that needs it, and acquire it again.";
-    detail = `lost ${this.what}: ${detail.replace(`${code}: `, "")}`;
-    this.#controller.abort(new GrantLostError(code, detail, hint));
-  }
-  #expire() {
-    this.expired ||= !this.#lost;
-    const why = this.trouble && ` (${this.trouble})`;
-    this.lose("session_expired", `the cluster hasn't confirmed it in time${why}`);
-  }
-};
-
-// src/holder.js
-var import_node_util2 = require("node:util");
-
-// src/lease.js
-var import_node_os = require("node:os");
-
 // src/values.js
 var import_node_util = require("node:util");
 function demand(valid, rule, value) {
@@ -326,6 +233,133 @@ function milliseconds(duration2) {
   return parts.reduce((sum, [, number, unit]) => sum + Number(number) * units[unit], 0);
 }
 __name(milliseconds, "milliseconds");
+function shellWord(word) {
+  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'"'"'`)}'`;
+}
+__name(shellWord, "shellWord");
+
+// src/grant.js
+var fences = /* @__PURE__ */ new WeakMap();
+var Held = class {
+  static {
+    __name(this, "Held");
+  }
+  fence = "";
+  attempted = false;
+  // a block has begun, and wasn't interrupted by a stop
+  expired = false;
+  // the clock has ended it, and not a response
+  trouble = "";
+  // why the last renewal has failed
+  overdue = "";
+  // the reason of the failure, if a job's time limit has signalled it
+  #lost = false;
+  #controller = new AbortController();
+  #deadline = Infinity;
+  /** @type {NodeJS.Timeout | undefined} */
+  #timer;
+  /** @type {{ end: number, reach: () => void, timer: NodeJS.Timeout } | undefined} */
+  #limit;
+  /** @param {string} what @param {import("./values.js").Json} response */
+  constructor(what, response) {
+    this.what = response.ack ? `item ${response.id} of ${what}` : what;
+    this.response = response;
+    const signal = /* @__PURE__ */ __name(() => this.signal, "signal");
+    this.grant = {
+      token: BigInt(response.token ?? response.term),
+      check: /* @__PURE__ */ __name(() => signal().throwIfAborted(), "check"),
+      get signal() {
+        return signal();
+      }
+    };
+  }
+  /** This reads the clock itself: after a pause, the work may run before any timer. */
+  get signal() {
+    if (now() >= this.#deadline) this.#expire();
+    if (this.#limit && now() >= this.#limit.end) this.#limit.reach();
+    return this.#controller.signal;
+  }
+  /** An interrupted grant stays valid, so that no other holder begins while its block runs. */
+  get valid() {
+    if (now() >= this.#deadline) this.#expire();
+    return !this.#lost;
+  }
+  async signalled() {
+    const { signal } = this;
+    if (!signal.aborted) await new Promise((resolve2) => signal.addEventListener("abort", resolve2));
+  }
+  /** @param {number} deadline */
+  extend(deadline) {
+    if (!this.valid) return;
+    this.#deadline = deadline;
+    this.trouble = "";
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.#expire(), Math.max(deadline - now(), 0));
+  }
+  /**
+   * Signals a job at its time limit. The grant stays valid, so no other worker gets the item.
+   * @param {number} ms @param {(message: string) => void} warn
+   */
+  startLimit(ms, warn2) {
+    const reach = /* @__PURE__ */ __name(() => {
+      if (!this.valid) return;
+      this.overdue = `not finished within ${ms / 1e3}s`;
+      const detail = `${this.what}: ${this.overdue}`;
+      const hint = "Stop the job. If it needs more time, raise jobTimeoutMs.";
+      this.endLimit();
+      this.#controller.abort(new GrantLostError("timeout", detail, hint));
+      warn2(`${detail}; its job must stop, and keeps the item until it has`);
+    }, "reach");
+    this.#limit = { end: now() + ms, reach, timer: setTimeout(reach, ms) };
+  }
+  endLimit() {
+    clearTimeout(this.#limit?.timer);
+    this.#limit = void 0;
+  }
+  /** Returns the URL that fails an item's attempt. @param {string} reason */
+  failure(reason) {
+    return url(this.response.ack.replace("?", "/fail?"), { reason });
+  }
+  interrupt() {
+    if (this.signal.aborted) return;
+    this.attempted = false;
+    this.#abort("closed", "its function was told to stop");
+  }
+  /** Returns the signal's reason. @param {string} code @param {string} detail */
+  lose(code, detail) {
+    this.#lost = true;
+    clearTimeout(this.#timer);
+    this.#abort(code, detail);
+    return this.#controller.signal.reason;
+  }
+  /** Copies the signal's reason, which the cause may itself refer to. @param {unknown} cause */
+  lossWith(cause) {
+    const { reason } = this.signal;
+    if (cause === reason) return reason;
+    const { code, message, hint } = reason;
+    const loss = new GrantLostError(code, message.replace(`${code}: `, ""), hint);
+    return Object.assign(loss, { cause });
+  }
+  /** @param {string} code @param {string} detail */
+  #abort(code, detail) {
+    if (this.#controller.signal.aborted) return;
+    this.endLimit();
+    const hint = "Stop the work that needs it, and acquire it again.";
+    detail = `lost ${this.what}: ${detail.replace(`${code}: `, "")}`;
+    this.#controller.abort(new GrantLostError(code, detail, hint));
+  }
+  #expire() {
+    this.expired ||= !this.#lost;
+    const why = this.trouble && ` (${this.trouble})`;
+    this.lose("session_expired", `the cluster hasn't confirmed it in time${why}`);
+  }
+};
+
+// src/holder.js
+var import_node_util2 = require("node:util");
+
+// src/lease.js
+var import_node_os = require("node:os");
 
 // src/scope.js
 var RELEASE_WAIT = 1e3;
@@ -1175,9 +1209,14 @@ var GrantLease = class extends Lease {
     }
     await super.delete(end);
   }
-  /** Returns the URL that releases an item whose attempt mustn't count. @param {number} end */
+  /**
+   * Returns the URL that releases an item whose attempt mustn't count, or that records why an
+   * overdue job has failed.
+   * @param {number} end
+   */
   async #itemToRelease(end) {
     const held = this.#held;
+    if (held?.overdue) return held.failure(held.overdue);
     if (held?.response.ack && !held.attempted) return held.response.release;
     if (!this.#waiting?.forItem) return null;
     await this.call("PATCH", this.path, end, toJson({ ttl: `${this.ttl}ms` })).catch(ours);
@@ -1300,6 +1339,11 @@ var Holder = class extends Scope {
     if (result?.state === "running" && this.#leftOver) {
       throw unreachable(`can't tell if ${this.what} runs elsewhere, because a response was lost`);
     }
+    if (result?.overdue) {
+      const run = `${result.owner} has been running it since ${result.since}`;
+      const stop = `if it hangs, stop it with: coord rm ${shellWord(`/once/${result.once}/run`)}`;
+      this.warn(`skipping ${this.what}: ${run}, longer than its period; ${stop}`);
+    }
     return null;
   }
   /** @param {number} limit */
@@ -1317,15 +1361,17 @@ var Holder = class extends Scope {
    * Runs a block. After the grant's signal, neither its result nor its error counts, because the
    * signal may have cut the work short.
    * @template T @param {Held} held @param {() => T | PromiseLike<T>} block
+   * @param {number} [limitMs] the time limit of a job
    * @returns {Promise<{ value: T } | { error: unknown }>}
    */
-  async run(held, block) {
+  async run(held, block, limitMs) {
     this.check();
     held.grant.check();
     let end = /* @__PURE__ */ __name(() => {
     }, "end");
     this.#block = { held, ended: new Promise((resolve2) => end = resolve2) };
     held.attempted = true;
+    if (limitMs) held.startLimit(limitMs, this.warn);
     try {
       const value = await block();
       held.grant.check();
@@ -1334,6 +1380,7 @@ var Holder = class extends Scope {
       if (held.signal.aborted) throw held.lossWith(error);
       return { error };
     } finally {
+      held.endLimit();
       this.#block = void 0;
       end();
     }
@@ -1406,7 +1453,9 @@ var Holder = class extends Scope {
   drain() {
     const block = this.#block;
     if (!block || !this.drainMs) return this.cancel();
-    const over = Promise.race([block.ended, block.held.signalled()]);
+    const { held, ended } = block;
+    const lost = held.signalled().then(() => held.overdue ? ended : void 0);
+    const over = Promise.race([ended, lost]);
     return within(this.drainMs, over).then(() => this.cancel());
   }
   cancel() {
@@ -1508,20 +1557,13 @@ async function runOnce(holder, job) {
   }
 }
 __name(runOnce, "runOnce");
-async function work(holder, job) {
+async function work(holder, job, limitMs) {
   for (; ; ) {
     const held = await holder.acquire();
-    const { id, data = Buffer.alloc(0), attempts, ack } = decodeData(held.response);
+    const { id, data = Buffer.alloc(0), attempts } = decodeData(held.response);
     const item = Object.assign(held.grant, { id, data, attempts });
     try {
-      const outcome = await holder.run(held, () => job(item));
-      if ("error" in outcome) {
-        holder.warn(`${held.what} has failed: ${(0, import_node_util3.inspect)(outcome.error)}`);
-        const target = url(ack.replace("?", "/fail?"), { reason: summary(outcome.error) });
-        await holder.report({ method: "POST", target });
-      } else {
-        await holder.report({ method: "DELETE", target: ack });
-      }
+      await holder.report(await runJob(holder, held, () => job(item), limitMs));
       held.lose("closed", "its job has ended");
     } catch (failure) {
       await holder.leave();
@@ -1532,6 +1574,19 @@ async function work(holder, job) {
   }
 }
 __name(work, "work");
+async function runJob(holder, held, job, limitMs) {
+  try {
+    const outcome = await holder.run(held, job, limitMs);
+    if (!("error" in outcome)) return { method: "DELETE", target: held.response.ack };
+    holder.warn(`${held.what} has failed: ${(0, import_node_util3.inspect)(outcome.error)}`);
+    return { method: "POST", target: held.failure(summary(outcome.error)) };
+  } catch (failure) {
+    if (!held.overdue || !held.valid) throw failure;
+    holder.warnOfCause(ours(failure));
+    return { method: "POST", target: held.failure(held.overdue) };
+  }
+}
+__name(runJob, "runJob");
 async function keepRegistered(holder, first) {
   while (!holder.cancelled) {
     try {
@@ -2039,13 +2094,14 @@ var Client = class {
   /** @type {Api["work"]} */
   async work(queue, job, options = {}) {
     job = eager("work", job);
-    allow(options, "drainMs", "signal");
+    allow(options, "drainMs", "jobTimeoutMs", "signal");
     checkTime("drainMs", options.drainMs ?? 0, 0);
+    checkTime("jobTimeoutMs", options.jobTimeoutMs ?? 1, 1);
     const target = `/v1/queues/${escapeName(queue)}/receive`;
     const request = { method: "POST", target, wait: ITEM_WAIT, forItem: true };
     const holder = new Holder(this.#transport, `queue ${queue}`, request, options);
     this.#addIntake(holder);
-    await holder.serve(work(holder, job)).catch(ignoring("closed"));
+    await holder.serve(work(holder, job, options.jobTimeoutMs)).catch(ignoring("closed"));
     await this.#outlastDrain(options.signal);
   }
   /**

@@ -222,14 +222,15 @@ export class Client {
   /** @type {Api["work"]} */
   async work(queue, job, options = {}) {
     job = eager("work", job);
-    allow(options, "drainMs", "signal");
+    allow(options, "drainMs", "jobTimeoutMs", "signal");
     checkTime("drainMs", options.drainMs ?? 0, 0);
+    checkTime("jobTimeoutMs", options.jobTimeoutMs ?? 1, 1);
 
     const target = `/v1/queues/${escapeName(queue)}/receive`;
     const request = { method: "POST", target, wait: ITEM_WAIT, forItem: true };
     const holder = new Holder(this.#transport, `queue ${queue}`, request, options);
     this.#addIntake(holder);
-    await holder.serve(work(holder, job)).catch(ignoring("closed"));
+    await holder.serve(work(holder, job, options.jobTimeoutMs)).catch(ignoring("closed"));
     await this.#outlastDrain(options.signal);
   }
 

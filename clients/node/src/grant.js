@@ -1,6 +1,7 @@
 // What a program holds, and how it learns of the loss.
 import { clearTimeout, now, setTimeout } from "./clock.js";
 import { GrantLostError } from "./errors.js";
+import { url } from "./values.js";
 
 /**
  * The locks and terms behind the grants that programs have, and the scopes of their writes.
@@ -13,11 +14,14 @@ export class Held {
   attempted = false; // a block has begun, and wasn't interrupted by a stop
   expired = false; // the clock has ended it, and not a response
   trouble = ""; // why the last renewal has failed
+  overdue = ""; // the reason of the failure, if a job's time limit has signalled it
   #lost = false;
   #controller = new AbortController();
   #deadline = Infinity;
   /** @type {NodeJS.Timeout | undefined} */
   #timer;
+  /** @type {{ end: number, reach: () => void, timer: NodeJS.Timeout } | undefined} */
+  #limit;
 
   /** @param {string} what @param {import("./values.js").Json} response */
   constructor(what, response) {
@@ -38,6 +42,7 @@ export class Held {
   /** This reads the clock itself: after a pause, the work may run before any timer. */
   get signal() {
     if (now() >= this.#deadline) this.#expire();
+    if (this.#limit && now() >= this.#limit.end) this.#limit.reach();
     return this.#controller.signal;
   }
 
@@ -59,6 +64,33 @@ export class Held {
     this.trouble = "";
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.#expire(), Math.max(deadline - now(), 0));
+  }
+
+  /**
+   * Signals a job at its time limit. The grant stays valid, so no other worker gets the item.
+   * @param {number} ms @param {(message: string) => void} warn
+   */
+  startLimit(ms, warn) {
+    const reach = () => {
+      if (!this.valid) return;
+      this.overdue = `not finished within ${ms / 1000}s`;
+      const detail = `${this.what}: ${this.overdue}`;
+      const hint = "Stop the job. If it needs more time, raise jobTimeoutMs.";
+      this.endLimit();
+      this.#controller.abort(new GrantLostError("timeout", detail, hint));
+      warn(`${detail}; its job must stop, and keeps the item until it has`);
+    };
+    this.#limit = { end: now() + ms, reach, timer: setTimeout(reach, ms) };
+  }
+
+  endLimit() {
+    clearTimeout(this.#limit?.timer);
+    this.#limit = undefined;
+  }
+
+  /** Returns the URL that fails an item's attempt. @param {string} reason */
+  failure(reason) {
+    return url(this.response.ack.replace("?", "/fail?"), { reason });
   }
 
   interrupt() {
@@ -88,6 +120,7 @@ export class Held {
   /** @param {string} code @param {string} detail */
   #abort(code, detail) {
     if (this.#controller.signal.aborted) return;
+    this.endLimit();
     const hint = "Stop the work that needs it, and acquire it again.";
     detail = `lost ${this.what}: ${detail.replace(`${code}: `, "")}`;
     this.#controller.abort(new GrantLostError(code, detail, hint));

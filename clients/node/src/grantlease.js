@@ -130,9 +130,14 @@ export class GrantLease extends Lease {
     await super.delete(end);
   }
 
-  /** Returns the URL that releases an item whose attempt mustn't count. @param {number} end */
+  /**
+   * Returns the URL that releases an item whose attempt mustn't count, or that records why an
+   * overdue job has failed.
+   * @param {number} end
+   */
   async #itemToRelease(end) {
     const held = this.#held;
+    if (held?.overdue) return held.failure(held.overdue);
     if (held?.response.ack && !held.attempted) return held.response.release;
     if (!this.#waiting?.forItem) return null;
 

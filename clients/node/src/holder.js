@@ -8,7 +8,7 @@ import { GrantLease } from "./grantlease.js";
 import { ENDED } from "./lease.js";
 import { Backoff, Requests, Scope } from "./scope.js";
 import { PATIENCE } from "./transport.js";
-import { url } from "./values.js";
+import { shellWord, url } from "./values.js";
 
 /** @import { CoordError } from "./errors.js" */
 /** @import { Request, Transport } from "./transport.js" */
@@ -131,6 +131,11 @@ export class Holder extends Scope {
     if (result?.state === "running" && this.#leftOver) {
       throw unreachable(`can't tell if ${this.what} runs elsewhere, because a response was lost`);
     }
+    if (result?.overdue) {
+      const run = `${result.owner} has been running it since ${result.since}`;
+      const stop = `if it hangs, stop it with: coord rm ${shellWord(`/once/${result.once}/run`)}`;
+      this.warn(`skipping ${this.what}: ${run}, longer than its period; ${stop}`);
+    }
     return null;
   }
 
@@ -152,14 +157,16 @@ export class Holder extends Scope {
    * Runs a block. After the grant's signal, neither its result nor its error counts, because the
    * signal may have cut the work short.
    * @template T @param {Held} held @param {() => T | PromiseLike<T>} block
+   * @param {number} [limitMs] the time limit of a job
    * @returns {Promise<{ value: T } | { error: unknown }>}
    */
-  async run(held, block) {
+  async run(held, block, limitMs) {
     this.check();
     held.grant.check();
     let end = () => {};
     this.#block = { held, ended: new Promise((resolve) => (end = resolve)) };
     held.attempted = true;
+    if (limitMs) held.startLimit(limitMs, this.warn);
 
     try {
       const value = await block();
@@ -169,6 +176,7 @@ export class Holder extends Scope {
       if (held.signal.aborted) throw held.lossWith(error);
       return { error };
     } finally {
+      held.endLimit();
       this.#block = undefined;
       end();
     }
@@ -252,7 +260,10 @@ export class Holder extends Scope {
     const block = this.#block;
     if (!block || !this.drainMs) return this.cancel();
 
-    const over = Promise.race([block.ended, block.held.signalled()]);
+    // An overdue job still has its item, which would pass on while it runs.
+    const { held, ended } = block;
+    const lost = held.signalled().then(() => (held.overdue ? ended : undefined));
+    const over = Promise.race([ended, lost]);
     return within(this.drainMs, over).then(() => this.cancel());
   }
 

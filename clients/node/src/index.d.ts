@@ -116,6 +116,11 @@ export class Client {
        * heed only `item.signal`: if it returns during the drain, its item is acknowledged.
        */
       drainMs?: number;
+      /**
+       * How long a job may run before it is signalled; no limit by default. It keeps its item
+       * until it has ended, and then its attempt fails, even if it returns.
+       */
+      jobTimeoutMs?: number;
       /** Stops this worker. The signal of a grant does so without a drain. */
       signal?: AbortSignal;
     },

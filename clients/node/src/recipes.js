@@ -104,21 +104,14 @@ export async function runOnce(holder, job) {
   }
 }
 
-/** @param {Holder} holder @param {(item: Item) => unknown} job */
-export async function work(holder, job) {
+/** @param {Holder} holder @param {(item: Item) => unknown} job @param {number} [limitMs] */
+export async function work(holder, job, limitMs) {
   for (;;) {
     const held = await holder.acquire();
-    const { id, data = Buffer.alloc(0), attempts, ack } = decodeData(held.response);
+    const { id, data = Buffer.alloc(0), attempts } = decodeData(held.response);
     const item = Object.assign(held.grant, { id, data, attempts });
     try {
-      const outcome = await holder.run(held, () => job(item));
-      if ("error" in outcome) {
-        holder.warn(`${held.what} has failed: ${inspect(outcome.error)}`);
-        const target = url(ack.replace("?", "/fail?"), { reason: summary(outcome.error) });
-        await holder.report({ method: "POST", target });
-      } else {
-        await holder.report({ method: "DELETE", target: ack });
-      }
+      await holder.report(await runJob(holder, held, () => job(item), limitMs));
       held.lose("closed", "its job has ended");
     } catch (failure) {
       await holder.leave();
@@ -126,6 +119,24 @@ export async function work(holder, job) {
       holder.warnOfCause(error);
       if (held.attempted) holder.warn(`${held.what} may be delivered again: ${error.message}`);
     }
+  }
+}
+
+/**
+ * Runs a job, and returns the request that reports its result.
+ * @param {Holder} holder @param {Held} held @param {() => unknown} job @param {number} [limitMs]
+ */
+async function runJob(holder, held, job, limitMs) {
+  try {
+    const outcome = await holder.run(held, job, limitMs);
+    if (!("error" in outcome)) return { method: "DELETE", target: held.response.ack };
+
+    holder.warn(`${held.what} has failed: ${inspect(outcome.error)}`);
+    return { method: "POST", target: held.failure(summary(outcome.error)) };
+  } catch (failure) {
+    if (!held.overdue || !held.valid) throw failure;
+    holder.warnOfCause(ours(failure));
+    return { method: "POST", target: held.failure(held.overdue) };
   }
 }
 

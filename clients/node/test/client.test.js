@@ -1,7 +1,7 @@
 import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
-import { SILENCE, fake, sleep, time, timers } from "./fake.js";
+import { SILENCE, block, fake, sleep, time, timers } from "./fake.js";
 
 const RELEASE = "DELETE /v1/leases/s-1";
 const nothing = () => {};
@@ -30,6 +30,9 @@ test("wrong settings and arguments are refused before any request", async () => 
   await rejects(client.push("a", "", { fence: undefined }), TypeError);
   await rejects(client.once("a", nothing, {}), TypeError);
   await rejects(client.work("a", async function* () {}), TypeError);
+  for (const jobTimeoutMs of [0, -1, NaN, Infinity, 2 ** 31, "5"]) {
+    await rejects(client.work("a", nothing, { jobTimeoutMs }), /TypeError: jobTimeoutMs/);
+  }
   deepEqual(sent, []);
 });
 
@@ -88,6 +91,43 @@ for (const [drainMs, jobMs, route, at] of [
     equal(timers.size, 0);
   });
 }
+
+for (const [drainMs, jobMs, route, at] of [
+  [9000, 1500, "DELETE /ack", 1500],
+  [9000, 8000, "POST /ack/fail", 8000],
+  [3000, 9000, "POST /ack/fail", 6001],
+  [1000, 2500, "POST /release", 2500],
+]) {
+  test(`with a time limit and a drain of ${drainMs} ms, ${route} is sent at ${at} ms`, async () => {
+    const { client, times } = fake();
+    const working = client.work("a", () => sleep(jobMs), { drainMs, jobTimeoutMs: 2000 });
+    await sleep(1);
+    await client.close();
+
+    await working;
+    deepEqual([times(route)[0], times("POST /release").length], [at, +route.includes("release")]);
+    equal(timers.size, 0);
+  });
+}
+
+test("a job that blocks the event loop finds its time limit in check", async (t) => {
+  const { client } = fake((route) => void (route.includes("/ack") && client.close()));
+  const job = t.mock.fn((item) => {
+    block(2000);
+    item.check();
+  });
+  await client.work("a", job, { jobTimeoutMs: 2000 });
+  equal(job.mock.calls[0].error.message, "timeout: item 1 of queue a: not finished within 2s");
+});
+
+test("an overdue run is named in a command for a shell", async () => {
+  const skipped = { once: "Bo's job", begun: false, state: "running", overdue: true };
+  const warnings = [];
+  const onWarning = (text) => warnings.push(text.split("stop it with: ")[1]);
+  const { client } = fake((route) => (route.includes("once") ? skipped : null), { onWarning });
+  equal(await client.once("Bo's job", nothing, { everyMs: 1 }), false);
+  deepEqual(warnings, [`coord rm '/once/Bo'"'"'s job/run'`]);
+});
 
 test("a grant that arrives during close is released unused", async () => {
   const { client, times } = fake((route) => (/receive|locks/.test(route) ? sleep(100) : null));

@@ -4,6 +4,7 @@ import nodeTimers from "node:timers";
 export const timers = new Set();
 export let time = 0;
 export const sleep = (ms) => new Promise((resolve) => nodeTimers.setTimeout(resolve, ms));
+export const block = (ms) => void (time += ms); // no timer runs meanwhile
 
 performance.now = () => time;
 nodeTimers.clearTimeout = (timer) => timers.delete(timer);

@@ -288,15 +288,27 @@ class Client(Closing):
         target = url(target, delay=_duration("delay", delay), priority=priority or None)
         return str(self.request("POST", target, body=to_bytes(data), fence=fence)["id"])
 
-    def work(self, queue: str, job: Callable[[Item], object], *, drain: float = 0) -> None:
+    def work(
+        self,
+        queue: str,
+        job: Callable[[Item], object],
+        *,
+        drain: float = 0,
+        job_timeout: float | None = None,
+    ) -> None:
         """Calls `job` for each item until the client is closed. An exception fails the attempt.
 
         At a close, a running job gets `drain` seconds to finish before it is told to stop.
+        After `job_timeout` seconds, a job is told to stop too. It keeps its item until it has
+        ended, and then its attempt fails.
         """
         _check_seconds("drain", drain, 0)
+        if job_timeout is not None:
+            _check_seconds("job_timeout", job_timeout, 0.001)
+
         request = Request("POST", f"/v1/queues/{escape_name(queue)}/receive", wait=ITEM_WAIT)
         holder = self._holder(Item, f"queue {queue}", request, drain)
-        _recipes.work(holder, to_its_end(holder, job))
+        _recipes.work(holder, to_its_end(holder, job), job_timeout)
 
     def request(
         self,

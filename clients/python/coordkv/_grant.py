@@ -8,7 +8,8 @@ import time
 
 from ._errors import GrantLostError, log
 from ._scope import Scope
-from ._values import Json, decode_data
+from ._transport import Request
+from ._values import Json, decode_data, url
 
 EXPIRED = "the cluster hasn't confirmed it in time"
 LOOK_EVERY = 0.05  # seconds
@@ -30,6 +31,7 @@ class Loss(threading.Event):
 
     deadline = math.inf
     cause = ("", "")
+    overdue = False  # the cause is a job's time limit
     trouble = ""  # why the last renewal has failed
     loop_thread = 0  # of the event loop that runs the block
     block_ended = False  # on that loop
@@ -49,7 +51,8 @@ class Loss(threading.Event):
 
     def renewable(self) -> bool:
         """A grant that was only told to stop is still held."""
-        return self.cause[0] in ("", "closed") and time.monotonic() < self.deadline
+        held = self.overdue or self.cause[0] in ("", "closed")
+        return held and time.monotonic() < self.deadline
 
     def expired(self) -> bool:
         """Returns whether the clock has ended the grant, and not a response."""
@@ -111,6 +114,10 @@ class Held:
         code, detail = self._loss.cause
         if not code:
             code, detail = "closed", "this call of to_thread was cancelled, or its block has ended"
+        if self._loss.overdue:
+            hint = "Stop the job. If it needs more time, raise job_timeout."
+            return GrantLostError(code, f"{self._what}: {detail}", hint)
+
         hint = "Stop the work that needs it, and acquire it again."
         return GrantLostError(code, f"lost {self._what}: {detail}", hint)
 
@@ -150,3 +157,6 @@ class Item(Held):
         self.id: str = response["id"]
         self.data: bytes = decode_data(response).get("data", b"")
         self.attempts: int = response["attempts"]
+
+    def _failure(self, reason: str) -> Request:
+        return Request("POST", url(self._response["ack"].replace("?", "/fail?"), reason=reason))

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import math
+import shlex
 import time
 from dataclasses import replace
 from typing import Generic
 
-from ._errors import CoordError, OutcomeUnknownError, unreachable
+from ._errors import CoordError, OutcomeUnknownError, log, unreachable
 from ._grant import Held, Item
 from ._grantlease import GrantLease, H
 from ._lease import ENDED
@@ -16,6 +17,10 @@ from ._transport import PATIENCE, Request, Transport
 from ._values import Json, url
 
 TAKEN = ("lock_held", "node_exists", "no_space", "quota_exceeded")
+OVERDUE = (
+    "coord: skipping %s: %s has been running it since %s, longer than its period; "
+    "if it hangs, stop it with: coord rm %s"
+)
 
 
 class NotDue(Exception):
@@ -106,6 +111,9 @@ class Holder(Scope, Generic[H]):
         if response.get("begun") is False:
             if response["state"] == "running" and not all(old.released for old in self._earlier):
                 raise unreachable("the run may be that of a request whose response was lost")
+            if response.get("overdue"):
+                stop = shlex.quote(f"/once/{response['once']}/run")
+                log.warning(OVERDUE, self.what, response["owner"], response["since"], stop)
             raise NotDue
 
         self._earlier.clear()

@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 from ._blocks import Blocks
 from ._errors import CoordError, GrantLostError, from_signal_handler, log
 from ._grant import Grant, Held, Item, Run
-from ._grantlease import H
+from ._grantlease import GrantLease, H
 from ._holder import Holder, NotDue
 from ._lease import ENDED
 from ._scope import Backoff, Closing, end_if_interrupted
@@ -166,12 +166,14 @@ def _record(holder: Holder[Run], run: Run) -> None:
         holder.release(time.monotonic())
 
 
-def work(holder: Holder[Item], job: Callable[[Item], None]) -> None:
+def work(holder: Holder[Item], job: Callable[[Item], None], limit: float | None) -> None:
     try:
         while True:
             item = holder.acquire()
             try:
-                holder.report(item, _run(holder, job, item))
+                with _time_limit(holder.lease, item, limit):
+                    result = _run(holder, job, item)
+                holder.report(item, result)
             except CoordError as error:
                 if item._loss.cause[0] != "closed":  # only a stop keeps the attempt
                     holder.lease.parting = None
@@ -185,6 +187,38 @@ def work(holder: Holder[Item], job: Callable[[Item], None]) -> None:
         holder.release()
 
     holder.outlast_drain()
+
+
+@contextmanager
+def _time_limit(lease: GrantLease, item: Item, limit: float | None) -> Iterator[None]:
+    """Signals the job at its limit. The lease is still renewed, so no other worker gets the item.
+
+    The lease's thread can't keep this time, because an outage blocks it for seconds.
+    """
+    if limit is None:
+        yield
+        return
+
+    def time_out() -> None:
+        reason = f"not finished within {limit:.10g}s"
+        with lease.mutex:  # the first of the job's end, a stop and the limit decides
+            if item._finished or item._loss.happened():
+                return
+            lease.parting = item._failure(reason)  # a later stop doesn't spare the attempt
+            item._loss.overdue = True
+            item._loss.happen("timeout", reason)
+
+        text = "coord: %s: %s; its job must stop, and keeps the item until it has"
+        log.warning(text, item._what, reason)
+
+    timer = threading.Timer(limit, time_out)
+    timer.name, timer.daemon = "coordkv time limit", True
+    try:
+        timer.start()
+        yield
+    finally:
+        if not lease.inherited():  # a fork may have copied the timer's mutex while it was locked
+            timer.cancel()
 
 
 def _run(holder: Holder[Item], job: Callable[[Item], None], item: Item) -> Request:
@@ -202,9 +236,14 @@ def _run(holder: Holder[Item], job: Callable[[Item], None], item: Item) -> Reque
 
         if not (item.lost.is_set() and (cancelled or isinstance(error, CoordError))):
             log.warning("coord: %s has failed", item._what, exc_info=True)
-        report = Request("POST", url(report.target.replace("?", "/fail?"), reason=_reason(error)))
+        report = item._failure(_reason(error))
 
-    item._finish()
+    try:
+        item._finish()
+    except GrantLostError:
+        if not item._loss.overdue:
+            raise
+        return item._failure(item._loss.cause[1])
     return report
 
 

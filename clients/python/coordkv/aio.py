@@ -243,10 +243,20 @@ class Client(_Closing):
         )
 
     async def work(
-        self, queue: str, job: Callable[[Item], Awaitable[object]], *, drain: float = 0
+        self,
+        queue: str,
+        job: Callable[[Item], Awaitable[object]],
+        *,
+        drain: float = 0,
+        job_timeout: float | None = None,
     ) -> None:
-        """Calls `job` for each item. `close` lets it drain, but a cancellation stops it at once."""
-        await self._run(lambda c, body: c.work(queue, body, drain=drain), job)
+        """Calls `job` for each item. `close` lets it drain, but a cancellation stops it at once.
+
+        After `job_timeout` seconds, a job is cancelled. Its attempt fails when it has ended.
+        """
+        await self._run(
+            lambda c, body: c.work(queue, body, drain=drain, job_timeout=job_timeout), job
+        )
 
     async def request(
         self,

@@ -1,5 +1,6 @@
 import asyncio
 import contextvars
+import functools
 import gc
 import inspect
 import itertools
@@ -271,6 +272,30 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
             await asyncio.gather(task, return_exceptions=True)
             got = (seen, task.cancelled(), self.leases)
             self.assertEqual(got, ([(False, 1)], not closes, set()), (name, closes))
+
+    async def test_thread_keeps_its_item_after_the_time_limit(self):
+        def step(item):
+            _, time_out = timer.call_args.args
+            time_out()
+            item.lost.wait()
+            asyncio.run_coroutine_threadsafe(look(item), loop).result()
+
+        async def look(item):
+            for _ in range(20):
+                await asyncio.to_thread(int)
+            seen.append((item._loss.renewable(), self.requests("/item"), set(self.leases)))
+
+        loop, seen = asyncio.get_running_loop(), []
+        timer = self.patch(mock.patch("threading.Timer"))
+        with self.assertLogs("coordkv"):
+            job = functools.partial(coordkv.aio.to_thread, step)
+            self.failures["/item/ack/fail"] = iter([SystemExit()])  # ends the worker
+            with self.assertRaises(SystemExit):
+                await self.aio.work("q", job, job_timeout=60)
+
+        self.assertEqual(seen, [(True, [], {1})])
+        self.assertIn("within%2060s", self.requests("/item/ack/fail")[0].target)
+        timer.return_value.cancel.assert_called_once()
 
     async def test_cancelled_to_thread_skips_a_waiting_function_and_logs_a_failed_one(self):
         def fail():

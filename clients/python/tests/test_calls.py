@@ -2,6 +2,7 @@ import itertools
 import json
 import os
 import pickle
+import shlex
 import signal
 import socket
 import tempfile
@@ -47,11 +48,26 @@ class SettingsTest(FakeCluster):
             with self.subTest(name, value=value), self.assertRaisesRegex(ValueError, name):
                 calls[name](value)
 
+    def test_wrong_time_limits_are_named(self):
+        for value in [0, -1, "3s", True, float("nan"), float("inf")]:
+            with self.subTest(value), self.assertRaisesRegex(ValueError, "job_timeout"):
+                self.client.work("q", print, job_timeout=value)
+
     def test_text_is_no_flag(self):
         self.assertRaisesRegex(TypeError, "shared", self.client.lock, "l", shared="false")
 
 
 class CallsTest(FakeCluster):
+    def test_overdue_run_is_named_in_a_command_for_a_shell(self):
+        skipped = {"once": "Bo's job", "begun": False, "state": "running", "overdue": True}
+        skipped.update(owner="web-2:7", since="2027-01-01T03:00:00.000Z")
+        self.patch(mock.patch("coordkv._grantlease.GrantLease.ask", return_value=skipped))
+
+        with self.assertLogs("coordkv") as logs:
+            self.assertFalse(self.client.once("Bo's job", print, every=1))
+        command = logs.output[0].partition("stop it with: ")[2]
+        self.assertEqual(shlex.split(command), ["coord", "rm", "/once/Bo's job/run"])
+
     def test_paths_and_names_are_escaped(self):
         self.client.get("/a b/ü?#%")
         self.assertEqual(self.sent[-1][1].target, "/v1/nodes/a%20b/%C3%BC%3F%23%25")
