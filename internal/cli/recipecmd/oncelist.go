@@ -18,7 +18,7 @@ var guessedVerbs = []string{"ls", "list", "show", "status", "get", "stop", "kill
 // withJobList makes "coord once ls" list the jobs. It isn't a subcommand, because that would take
 // the name from a job, whose command line always has "--".
 func withJobList(g *command.Globals, c *cobra.Command) *cobra.Command {
-	check, run, list := c.Args, c.RunE, g.AsksForever(printJobs)
+	check, run := c.Args, c.RunE
 	lists := func(args []string) bool { return c.ArgsLenAtDash() < 0 && slices.Equal(args, []string{"ls"}) }
 
 	c.Args = func(c *cobra.Command, args []string) error {
@@ -35,7 +35,7 @@ func withJobList(g *command.Globals, c *cobra.Command) *cobra.Command {
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if lists(args) {
-			return list(c, args)
+			return g.AsksForever(printJobs)(c, args)
 		}
 		return run(c, args)
 	}
