@@ -142,8 +142,8 @@ func hostPort(x spec.Instance) string {
 
 func noneMatches(service string, m *spec.Matching) error {
 	e := &command.Error{
-		Code: command.ExitNotFound, Err: fmt.Errorf("the service %s has no instance", service), Why: "no program has registered one",
-		Next: "coord services ls",
+		Code: command.ExitNotFound, Err: fmt.Errorf("the service %s has no instance", service),
+		Why: "no program has registered one, or all have stopped or lost their sessions", Next: "coord services ls",
 	}
 	if m.Passing || len(m.Tags) > 0 {
 		e.Err = fmt.Errorf("the service %s has no instance that matches", service)
