@@ -32,6 +32,7 @@ func listElections(g *command.Globals) *cobra.Command {
 	return g.WithFlags(&cobra.Command{
 		Use:     "ls",
 		Short:   "List the elections that have candidates",
+		Long:    "List the elections in /elections that have candidates. For one with another path, use coord elections show PATH.",
 		Example: "  coord elections ls",
 		Args:    command.NoArgs,
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, _ []string) error {
@@ -71,7 +72,7 @@ func printElections(a *command.Invocation, all []*spec.Elections, bodies [][]byt
 		}
 		return a.Out.Encode(whole)
 	case "table":
-		a.Out.Table(rows)
+		printList(a, "elections", rows)
 	}
 	return nil
 }

@@ -71,7 +71,7 @@ func listLocks(g *command.Globals) *cobra.Command {
 		Short: "List the locks",
 		Long: `List the locks in /locks that have holders or waiters: the holder, how long it has held the lock, and the number
 of waiters. If clients are deadlocked, they are listed after the table; coord locks break resolves a
-deadlock.`,
+deadlock. A lock with another path, such as /shop/locks/stock, isn't listed: use coord locks show PATH.`,
 		Example: "  coord locks ls --sort waiters\n  coord locks ls -o json",
 		Args:    command.NoArgs,
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, _ []string) error {
@@ -113,7 +113,7 @@ func printLocks(a *command.Invocation, all []*spec.Locks, bodies [][]byte, sort 
 		rows = append(rows, lockRow(&l))
 	}
 	if a.Output != "raw" {
-		a.Out.Table(rows)
+		printList(a, "locks", rows)
 	}
 	for _, circle := range circles {
 		var waits []string
@@ -123,6 +123,16 @@ func printLocks(a *command.Invocation, all []*spec.Locks, bodies [][]byte, sort 
 		a.Note("deadlock: %s", strings.Join(waits, "; "))
 	}
 	return nil
+}
+
+// printList prints the table of locks or elections, and says which ones it leaves out. Scripts may
+// take a note for a failure, so they get it only if the table is empty.
+func printList(a *command.Invocation, kind string, rows [][]string) {
+	a.Out.Table(rows)
+	if len(rows) == 1 || command.IsTerminal(a.IO.Err) {
+		a.Out.Flush() // so that the note follows the table
+		a.Note("only %s in /%[1]s are listed; for one with another path, run coord %[1]s show PATH", kind)
+	}
 }
 
 // order sorts locks, which are already sorted by name.
