@@ -84,7 +84,7 @@ func (c *ConfigChange) Check(fault func(name, reason string)) {
 // ConfigRollback has the parameters of RollBackConfig.
 type ConfigRollback struct {
 	AppName
-	Version int64    `json:"version" in:"body" min:"1" doc:"the version whose values to restore (default: the one before the current version)"`
+	Version int64    `json:"version" in:"body" min:"1" doc:"the version whose values to restore (default: the one before the last change, which may be a direct write)"`
 	Keys    []string `json:"keys" in:"body" doc:"restore only these keys (default: all)"`
 	ConfigAuthor
 }
@@ -141,6 +141,7 @@ type ConfigHistory struct {
 	App      string       `json:"app"`
 	Key      string       `json:"key,omitempty"`
 	Versions []KeyVersion `json:"versions"`
+	Direct   []KeyChange  `json:"direct,omitempty" doc:"what was written directly to the nodes since the newest version"`
 }
 
 // KeyVersion is a version, with the value of a key if the request names one.
@@ -155,6 +156,7 @@ type ConfigDiff struct {
 	From    int64       `json:"from"`
 	To      int64       `json:"to"`
 	Changes []KeyChange `json:"changes"`
+	Direct  bool        `json:"direct,omitempty" doc:"the second values are the current ones, which a direct write has changed since version to"`
 }
 
 // KeyChange has the values of a key in two versions.

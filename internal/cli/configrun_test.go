@@ -128,3 +128,80 @@ func TestConfigRunLongValue(t *testing.T) {
 		}
 	}
 }
+
+// TestConfigRunChecksVariables: at the start, a check without a template has the program's
+// environment and no argument, and a version that it refuses doesn't replace the fallback.
+func TestConfigRunChecksVariables(t *testing.T) {
+	testenv.NeedProcesses(t)
+	t.Setenv("COORD_ENDPOINTS", startMember(t))
+	t.Chdir(t.TempDir())
+	start := func(code int, out, note string, flags ...string) {
+		t.Helper()
+		args := append([]string{"config", "run", "shop", "--check", `test "$COORD_CONFIG_APP $LIMIT" = "shop good"`}, flags...)
+		r := execute(t.Context(), "", append(args, "--", "printenv", "LIMIT")...)
+		if r.code != code || r.out != out || !strings.Contains(r.err, note) {
+			t.Errorf("%q: exit code %d, %q, %s; want %d, %q and %q", flags, r.code, r.out, r.err, code, out, note)
+		}
+	}
+
+	execute(t.Context(), "", "config", "set", "shop", "limit=good")
+	start(0, "good\n", "", "--fallback=saved")
+	start(command.ExitWrapper, "", "join commands with &&", "--check=true")
+
+	execute(t.Context(), "", "config", "set", "shop", "limit=bad")
+	start(command.ExitWrapper, "", "the check of the new variables failed with exit code 1")
+	for range 2 {
+		start(0, "good\n", "starting from saved with version 1", "--fallback=saved")
+	}
+
+	r := execute(t.Context(), "", "config", "run", "shop", "--check", "cat {}", "--", "true")
+	if r.code != command.ExitWrapper || !strings.Contains(r.err, "{} stands for the file of a --template") {
+		t.Errorf("with {}: exit code %d, %s", r.code, r.err)
+	}
+}
+
+// TestConfigRunBadChange: a check keeps a bad value from the running program. Without a check, the
+// command says which change has ended the program.
+func TestConfigRunBadChange(t *testing.T) {
+	testenv.NeedProcesses(t)
+	const (
+		version = "config set shop limit=bad"
+		direct  = "set /config/shop/limit bad"
+		check   = `--check=test "$LIMIT" = good || { touch seen; exit 3; }; true`
+		program = `test "$LIMIT" = good || exit 7; touch began; until [ -e seen ]; do sleep 0.02; done`
+		advice  = " was applied\nto roll back, run coord config rollback shop 1\n"
+	)
+	for name, c := range map[string]struct {
+		change string
+		flags  []string
+		code   int
+		want   string
+	}{
+		"checked":          {version, []string{check}, 0, "version 2 of shop can't be used, so version 1 stays in use"},
+		"checked, direct":  {direct, []string{check}, 0, "a direct write to shop can't be used"},
+		"in no template":   {version, []string{"--template=tmpl:out", check}, 0, "the check of the new out failed"},
+		"no check":         {version, nil, 7, "sh failed with exit code 7, right after version 2 of shop" + advice},
+		"no check, direct": {direct, nil, 7, "right after a direct write to shop" + advice},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Setenv("COORD_ENDPOINTS", startMember(t))
+			t.Chdir(t.TempDir())
+			if err := os.WriteFile("tmpl", []byte("constant"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			execute(t.Context(), "", "config", "set", "shop", "limit=good")
+
+			done := make(chan result)
+			go func() {
+				args := append(strings.Fields("config run shop --settle=0 --spread=0"), c.flags...)
+				done <- execute(t.Context(), "", append(args, "--", "sh", "-c", program)...)
+			}()
+			exec.Command("sh", "-c", "until [ -e began ]; do sleep 0.02; done").Run()
+			execute(t.Context(), "", strings.Fields(c.change)...)
+
+			if r := <-done; r.code != c.code || !strings.Contains(r.err, c.want) {
+				t.Errorf("exit code %d, %s; want %d and %q", r.code, r.err, c.code, c.want)
+			}
+		})
+	}
+}

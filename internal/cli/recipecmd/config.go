@@ -367,8 +367,9 @@ func configHistory(g *command.Globals) *cobra.Command {
 	return g.WithFlags(&cobra.Command{
 		Use:   "history APP [KEY]",
 		Short: "List the stored versions, or those that changed a key",
-		Long: "List the versions that are kept, the newest first: 100, or 4 MiB of values. With KEY, those that have changed it,\n" +
-			"and the parts in which long values differ. Exit code 3: there is none.",
+		Long: `List the versions that are kept, the newest first: 100, or 4 MiB of values. With KEY, those that have changed it,
+and the parts in which long values differ. A direct write to a value's node is the row "now", which -o raw leaves out,
+until the next change stores it as a version without an author. Exit code 3: there is none.`,
 		Example: "  coord config history shop\n  coord config history shop limit",
 		Args:    appArgs(0, 1, ""),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
@@ -381,7 +382,7 @@ func configHistory(g *command.Globals) *cobra.Command {
 				return command.Failed(err, "list the versions of %s", args[0])
 			}
 			switch {
-			case len(h.Versions) > 0:
+			case len(h.Versions) > 0, len(h.Direct) > 0 && a.Output != "raw":
 			case key != "":
 				return &command.Error{
 					Code: command.ExitNotFound, Err: fmt.Errorf("no version of %s has changed key %q", args[0], key),
@@ -394,14 +395,14 @@ func configHistory(g *command.Globals) *cobra.Command {
 				a.Out.JSON(answer.Body)
 				return nil
 			}
-			printVersions(a, args[0], key, h.Versions)
+			printVersions(a, args[0], key, h.Versions, h.Direct)
 			return nil
 		}),
 	})
 }
 
 // printVersions prints a history, latest first. key is "" for that of the whole application.
-func printVersions(a *command.Invocation, app, key string, versions []spec.KeyVersion) {
+func printVersions(a *command.Invocation, app, key string, versions []spec.KeyVersion, direct []spec.KeyChange) {
 	value := func(i int) *string {
 		if i == len(versions) || versions[i].Value == nil {
 			return nil
@@ -410,6 +411,13 @@ func printVersions(a *command.Invocation, app, key string, versions []spec.KeyVe
 	}
 
 	rows := [][]string{{"VERSION", "TIME", "AUTHOR", "CHANGE", "COMMENT"}}
+	if len(direct) > 0 && a.Output != "raw" {
+		what := phrase.Plural(len(direct), "key")
+		if key != "" {
+			_, what = valueChange{direct[0].From, direct[0].To}.cells()
+		}
+		rows = append(rows, []string{"now", "-", "-", what, "written directly"})
+	}
 	for i, v := range versions {
 		what := changed(&v.ConfigVersion)
 		if key != "" {
@@ -445,7 +453,7 @@ func versionArg(c *cobra.Command, s string) (int64, error) {
 	return n, nil
 }
 
-// previousVersion returns the version before the current one.
+// previousVersion returns the version before the last change, which may be a direct write.
 func previousVersion(ctx context.Context, a *command.Invocation, app string) (int64, error) {
 	h, _, err := coord.Ask(ctx, a.Client, spec.ReadConfigHistory, &spec.AppKey{AppName: spec.AppName{App: app}})
 	if err != nil {
@@ -453,6 +461,9 @@ func previousVersion(ctx context.Context, a *command.Invocation, app string) (in
 	}
 	if len(h.Versions) == 0 {
 		return 0, noConfig(ctx, a, app, "configuration")
+	}
+	if len(h.Direct) > 0 {
+		return h.Versions[0].Version, nil
 	}
 	if len(h.Versions) < 2 {
 		return 0, &command.Error{
@@ -469,7 +480,8 @@ func configRollback(g *command.Globals) *cobra.Command {
 		Use:   "rollback APP [VERSION]",
 		Short: "Restore the values of an earlier version",
 		Long: `Restore the values of an earlier version in one transaction, as a new version. VERSION defaults to the
-one before the current version, which undoes the last change. A second rollback then repeats the change.
+one before the current version, which undoes the last change. After direct writes to the values' nodes, it defaults to
+the newest version, which undoes those. A second rollback repeats the change.
 
 Exit code 3: the version is no longer stored.`,
 		Example: "  coord config rollback shop 3 -m '50 was too much'\n  coord config rollback shop 3 --key limit",

@@ -19,7 +19,7 @@ const (
 	maxCheckOutput = 2000             // bytes in a note
 )
 
-// checkFlag is the flag --check. It belongs to the last --template before it, or to the first one.
+// checkFlag is the flag --check. It belongs to the last --template before it, or to the first one, or to the variables.
 type checkFlag struct{ *runFlags }
 
 func (checkFlag) Type() string   { return "string" }
@@ -31,25 +31,25 @@ func (f checkFlag) Set(line string) error {
 	case strings.TrimSpace(line) == "":
 		return errors.New("the command is empty")
 	case f.checks[at] != "":
-		return errors.New("a template has one check; put each after its --template")
+		return errors.New("join commands with &&, or put each check after its own --template")
 	}
 	f.checks[at] = line
 	return nil
 }
 
-// refusedFile is the error of a check.
-type refusedFile struct{ dest, result, output string }
+// failedCheck is the error of a check. Its subject is the name of a file, or "variables".
+type failedCheck struct{ subject, result, output string }
 
 // Error has the output of the check after the first line.
-func (e *refusedFile) Error() string {
-	return strings.TrimSpace(fmt.Sprintf("the check of the new %s %s\n%s", e.dest, e.result, e.output))
+func (e *failedCheck) Error() string {
+	return strings.TrimSpace(fmt.Sprintf("the check of the new %s %s\n%s", e.subject, e.result, e.output))
 }
 
 // verify runs the check of a file on a copy of its new contents. env is the environment of the program.
 func (m *renderedFile) verify(text []byte, env []string) error {
 	candidate, err := m.candidate(text)
 	if err != nil {
-		return &refusedFile{m.dest, "couldn't begin", err.Error()}
+		return &failedCheck{m.dest, "couldn't begin", err.Error()}
 	}
 	defer os.Remove(candidate)
 	name := `"$COORD_FILE"` // as a variable, the name needs no escaping
@@ -60,22 +60,26 @@ func (m *renderedFile) verify(text []byte, env []string) error {
 	if line == m.check {
 		line = strings.TrimSpace(line) + " " + name
 	}
+	return runCheck(line, append(env[:len(env):len(env)], "COORD_FILE="+candidate), m.dest, candidate, m.dest)
+}
+
+// runCheck runs a check in a shell. renames are pairs of a text in its output and the replacement.
+func runCheck(line string, env []string, subject string, renames ...string) error {
 	var output bytes.Buffer
 	p, err := child.Start(child.Command{
-		Args: child.Shell(line), Env: append(env[:len(env):len(env)], "COORD_FILE="+candidate), Stdout: &output, Stderr: &output,
-		Deadline: time.Now().Add(checkTime),
+		Args: child.Shell(line), Env: env, Stdout: &output, Stderr: &output, Deadline: time.Now().Add(checkTime),
 	})
 	if err != nil {
-		return &refusedFile{m.dest, "couldn't begin", err.Error()}
+		return &failedCheck{subject, "couldn't begin", err.Error()}
 	}
 	r := p.Wait()
-	said := strings.ReplaceAll(output.String(), candidate, m.dest)
+	said := strings.NewReplacer(renames...).Replace(output.String())
 	said = strings.ToValidUTF8(said[max(0, len(said)-maxCheckOutput):], "")
 	switch {
 	case errors.Is(r.Reason, child.ErrTimeOver):
-		return &refusedFile{m.dest, "took longer than a minute", said}
+		return &failedCheck{subject, "took longer than a minute", said}
 	case r.Code != 0:
-		return &refusedFile{m.dest, fmt.Sprintf("failed with exit code %d", r.Code), said}
+		return &failedCheck{subject, fmt.Sprintf("failed with exit code %d", r.Code), said}
 	}
 	return nil
 }

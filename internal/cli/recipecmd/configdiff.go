@@ -21,8 +21,8 @@ func configDiff(g *command.Globals) *cobra.Command {
 	return g.WithFlags(&cobra.Command{
 		Use:   "diff APP [KEY] [FROM [TO]]",
 		Short: "Show the differences between two versions",
-		Long: `Show the differences between two versions, or only those of KEY. TO defaults to the current version,
-and FROM to the one before it. An argument that is a number is a version.
+		Long: `Show the differences between two versions, or only those of KEY. TO defaults to the current values,
+and FROM to the version before the last change. After a direct write to a node, TO is called NOW. A number is always a version.
 
 Of a long value, the table has the part that differs. If that doesn't fit, the changed lines follow below. With KEY,
 they are never cut.`,
@@ -59,6 +59,9 @@ they are never cut.`,
 // printDiff prints a table, and below it the changes that its cells can't hold.
 func printDiff(a *command.Invocation, d *spec.ConfigDiff, complete bool) {
 	rows := [][]string{{"KEY", fmt.Sprintf("VERSION %d", d.From), fmt.Sprintf("VERSION %d", d.To)}}
+	if d.Direct {
+		rows[0][2], d.To = "NOW", 0
+	}
 	var long []spec.KeyChange
 	for _, x := range d.Changes {
 		c := valueChange{x.From, x.To}

@@ -79,7 +79,7 @@ func (s *configRunner) useSaved(ctx context.Context, saved appconfig.Saved) (err
 	}
 	s.services.begin()
 	s.now, err = s.render(ctx, s.inUse)
-	if _, refused := errors.AsType[*refusedFile](err); refused && len(services) > 0 { // a current instance may be the cause
+	if _, refused := errors.AsType[*failedCheck](err); refused && len(services) > 0 { // a current instance may be the cause
 		s.services.used = services
 		s.now, err = s.render(ctx, s.inUse)
 	}

@@ -45,7 +45,7 @@ type runFlags struct {
 func newConfigRun(g *command.Globals) *cobra.Command {
 	o := &runFlags{checks: map[int]string{}}
 	c := &cobra.Command{
-		Use:   "run APP [--reload SIGNAL|--restart] [--template FILE:DEST [--check CMD]]... -- CMD [ARG...]",
+		Use:   "run APP [--reload SIGNAL|--restart] [[--template FILE:DEST] [--check CMD]]... -- CMD [ARG...]",
 		Short: "Run a program with a configuration, and restart or reload it after changes",
 		Long: `Run a program with the values of an application as environment variables. Their names are the keys in
 capitals, with _ for characters that a variable can't have. A key that has only letters, digits and _.- is also passed
@@ -60,6 +60,9 @@ a reload, so pass the values in files:
   --check CMD            checks the new file of the --template before it, which replaces DEST only if CMD exits with 0
                          within a minute. CMD runs in a shell. It gets the file's name in place of {}, or at its end
   --env-file DEST        writes the values to DEST as assignments, like coord config get -o env
+
+Without a template, --check CMD checks the variables, and gets no file. A version is applied only if CMD exits with 0.
+Each check has the environment that the program would get. It runs at the start, and when a variable or its file changes.
 
 A template can use:
 
@@ -83,7 +86,7 @@ Before the program gets its signal, all files are written, or none. If a file is
 replaced, and keeps its mode and owner. Only you can read a new file. If a new version can't be applied, for example
 because a template fails or two keys give the same variable name, the command reports the reason and leaves the files
 and the program as they are. If a file can't be written or a check fails, it retries. While no member can be reached,
-the program continues to run.
+the program continues to run. If the program fails within a minute after a change, the command says how to roll back.
 
 --fallback FILE keeps the version in use in a file that only you can read, with the instances that templates have
 listed. If no member can be reached at the start, the current version can't be applied, or the cluster no longer has
@@ -115,7 +118,7 @@ run; 125 if coord itself failed, or the first configuration can't be applied.`,
 	f.StringVar(&o.reload, "reload", "", "signal to send to the program after a change, instead of restarting it")
 	f.BoolVar(&o.restart, "restart", false, "restart the program after a change (the default)")
 	f.StringArrayVar(&o.templates, "template", nil, "FILE:DEST: write DEST from a template; can be repeated")
-	f.Var(checkFlag{o}, "check", "shell command that must accept the new file of the --template before it")
+	f.Var(checkFlag{o}, "check", "shell command that must accept the new variables, or the new file of the --template before it")
 	command.FileVar(f, &o.envFile, "env-file", "", "", "file to which the values are written as assignments")
 	command.FileVar(f, &o.fallback, "fallback", "", "", "file for the last valid configuration, from which the program can start")
 	f.BoolVar(&o.require, "require", false, "fail if the application has no configuration")
@@ -145,6 +148,9 @@ type configRunner struct {
 	wasDue   bool       // a change was waiting when the program ended
 	failure  string     // the last note about a change that can't be applied
 	notSaved string     // the last reason why the file of --fallback couldn't be written
+
+	replaced   *appConfig // the version before the last change that has reached the program
+	replacedAt time.Time
 }
 
 // renderedFile is a file that is written from a template.
@@ -201,8 +207,8 @@ func (s *configRunner) check() error {
 		}
 		written[samePlace(name)] = true
 	}
-	if len(s.checks) > 0 && len(s.templates) == 0 {
-		return usage("--check needs a --template")
+	if len(s.templates) == 0 && strings.Contains(s.checks[0], "{}") {
+		return usage("--check: {} stands for the file of a --template, and there is none; use the variables, such as $LIMIT")
 	}
 	for i, spec := range s.templates {
 		m, err := readTemplate(spec)
@@ -245,7 +251,7 @@ func (s *configRunner) make(ctx context.Context, x *appConfig) (*outcome, error)
 	return s.render(ctx, x)
 }
 
-// render is make with the instances in s.services.used, as far as that has them. Its files have passed their checks.
+// render is make with the instances in s.services.used, as far as that has them. The result has passed the checks.
 func (s *configRunner) render(ctx context.Context, x *appConfig) (*outcome, error) {
 	service := func(name string, tags ...string) ([]discovery.Instance, error) {
 		return s.services.list(ctx, name, tags)
@@ -254,6 +260,14 @@ func (s *configRunner) render(ctx context.Context, x *appConfig) (*outcome, erro
 	if err := s.addVariables(out, x.Values); err != nil {
 		return nil, err
 	}
+
+	env, newEnv := s.environment(x, out), s.now == nil || !slices.Equal(out.env, s.now.env)
+	if len(s.made) == 0 && s.checks[0] != "" && newEnv {
+		if err := runCheck(s.checks[0], env, "variables"); err != nil {
+			return nil, err
+		}
+	}
+
 	for _, m := range s.made {
 		var b bytes.Buffer
 		data := struct {
@@ -264,8 +278,8 @@ func (s *configRunner) render(ctx context.Context, x *appConfig) (*outcome, erro
 		if err := m.template.Funcs(m.functions(x.Values, service)).Execute(&b, data); err != nil {
 			return nil, err
 		}
-		if m.check != "" && (s.now == nil || !bytes.Equal(b.Bytes(), s.now.files[m.dest])) {
-			if err := m.verify(b.Bytes(), out.env); err != nil {
+		if m.check != "" && (newEnv || !bytes.Equal(b.Bytes(), s.now.files[m.dest])) {
+			if err := m.verify(b.Bytes(), env); err != nil {
 				return nil, err
 			}
 		}
@@ -320,6 +334,13 @@ func (s *configRunner) run(ctx context.Context) error {
 			s.a.Note("%s: restarting %s", what, s.args[0])
 		case reloaded && r.Code == child.Signalled+int(s.signal) && ctx.Err() == nil: // Go and Java catch a signal before the program does
 			s.a.Note("%s has ended %s, which had no handler for it: restarting %[2]s", s.reload, s.args[0])
+		case r.Code != 0 && ctx.Err() == nil && time.Since(s.replacedAt) < startTime:
+			e := &command.Error{Child: true, Code: r.Code, Next: command.Proposal("config history", s.app)}
+			e.Err = fmt.Errorf("%s failed with exit code %d, right after %s was applied", s.args[0], r.Code, s.change(s.replaced, s.inUse))
+			if n := s.replaced.Version; n > 0 { // without the number, a second rollback would repeat the change
+				e.Why = fmt.Sprintf("to roll back, run %s %d", command.Proposal("config rollback", s.app), n)
+			}
+			return e
 		case r.Code != 0:
 			return &command.Error{Child: true, Silent: true, Code: r.Code, Err: fmt.Errorf("%s failed", s.args[0])}
 		default:
@@ -400,14 +421,27 @@ func (s *configRunner) written(ctx context.Context, x *appConfig) error {
 func (s *configRunner) start() (*child.Process, error) {
 	return child.Start(child.Command{
 		Args: s.args, Stdin: s.a.IO.In, Stdout: s.a.IO.Out, Stderr: s.a.IO.Err, Grace: s.grace, Reload: s.signal,
-		Env: append(slices.Clone(s.now.env), "COORD_CONFIG_APP="+s.app, fmt.Sprintf("COORD_CONFIG_VERSION=%d", s.inUse.Version),
-			"COORD_ENDPOINTS="+strings.Join(s.a.Endpoints, ",")),
+		Env: s.environment(s.inUse, s.now),
 	})
+}
+
+// environment returns the variables of the program and its checks, for the result of x.
+func (s *configRunner) environment(x *appConfig, out *outcome) []string {
+	return append(slices.Clone(out.env), "COORD_CONFIG_APP="+s.app, fmt.Sprintf("COORD_CONFIG_VERSION=%d", x.Version),
+		"COORD_ENDPOINTS="+strings.Join(s.a.Endpoints, ","))
+}
+
+// change names the change from the configuration old to x.
+func (s *configRunner) change(old, x *appConfig) string {
+	if x.Config.Zxid == old.Config.Zxid && !maps.Equal(x.Values, old.Values) {
+		return "a direct write to " + s.app
+	}
+	return fmt.Sprintf("version %d of %s", x.Version, s.app)
 }
 
 const (
 	// startTime is how long after the start a reload waits for the program's handler. A program that waits for the signal with
-	// sigwait seems to have none.
+	// sigwait seems to have none. It is also how long a change counts as the likely cause of a failure.
 	startTime    = time.Minute
 	handlerPause = 100 * time.Millisecond // between two looks for the handler
 )
@@ -450,7 +484,7 @@ func (s *configRunner) oversee(ctx context.Context, p *child.Process, changes <-
 		case <-due:
 			wait = command.Burst{}
 		}
-		version, before := s.inUse.Version, s.now
+		old, before := s.inUse, s.now
 		if pause := s.apply(ctx); pause > 0 {
 			due = time.After(pause)
 		}
@@ -458,8 +492,9 @@ func (s *configRunner) oversee(ctx context.Context, p *child.Process, changes <-
 			continue
 		}
 		what = instances
-		if s.inUse.Version != version || reflect.DeepEqual(s.now.services, before.services) {
-			what = fmt.Sprintf("version %d of %s", s.inUse.Version, s.app)
+		if s.inUse.Version != old.Version || reflect.DeepEqual(s.now.services, before.services) {
+			what = s.change(old, s.inUse)
+			s.replaced, s.replacedAt = old, time.Now()
 		}
 		if s.signal == 0 {
 			p.Stop(errRenewed, s.grace)
@@ -477,7 +512,7 @@ func (s *configRunner) apply(ctx context.Context) (pause time.Duration) {
 	if _, ok := errors.AsType[*unreadService](refused); ok {
 		pause = retryPause
 	}
-	if _, ok := errors.AsType[*refusedFile](refused); ok {
+	if _, ok := errors.AsType[*failedCheck](refused); ok {
 		pause = recheckPause
 	}
 	err := refused
@@ -493,7 +528,7 @@ func (s *configRunner) apply(ctx context.Context) (pause time.Duration) {
 	}
 	why := ""
 	if problem := cmp.Or(refused, err); problem != nil {
-		why = fmt.Sprintf("version %d of %s can't be used, so version %d stays in use: %v", s.newest.Version, s.app, s.inUse.Version, problem)
+		why = fmt.Sprintf("%s can't be used, so version %d stays in use: %v", s.change(s.inUse, s.newest), s.inUse.Version, problem)
 		if s.newest == s.inUse {
 			why = fmt.Sprintf("the files stay as they are: %v", problem)
 		}
@@ -502,7 +537,7 @@ func (s *configRunner) apply(ctx context.Context) (pause time.Duration) {
 		if pause > 0 {
 			why += "; trying again"
 		}
-		if why != s.failure {
+		if why != s.failure && ctx.Err() == nil { // SIGTERM also ends a check
 			s.a.Warn("%s", why)
 			for line := range strings.Lines(output) {
 				s.a.Note("  %s", strings.TrimSpace(line))

@@ -2,6 +2,7 @@ package handler
 
 import (
 	"context"
+	"errors"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
@@ -27,7 +28,16 @@ func ListConfigs(ctx context.Context, x Request, _ *spec.None) (*spec.Apps, erro
 
 // ReadConfigHistory lists the versions, or those that have changed a key.
 func ReadConfigHistory(ctx context.Context, x Request, in *spec.AppKey) (*spec.ConfigHistory, error) {
-	out := &spec.ConfigHistory{App: in.App, Versions: []spec.KeyVersion{}}
+	var direct []appconfig.Difference
+	now, err := appconfig.New(x).Get(ctx, in.App, op.ReadOptions{})
+	if err == nil {
+		direct, err = appconfig.New(x).Direct(ctx, in.App, now)
+	}
+	if err != nil && !errors.Is(err, &op.Error{Code: op.TooLarge}) && !errors.Is(err, &op.Error{Code: op.Denied}) {
+		return nil, err // after those two, the versions may still be readable
+	}
+
+	out := &spec.ConfigHistory{App: in.App, Versions: []spec.KeyVersion{}, Direct: keyChanges(direct, in.Key)}
 	if in.Key != nil {
 		out.Key = *in.Key
 		list, err := appconfig.New(x).KeyHistory(ctx, out.App, out.Key, op.ReadOptions{})
@@ -64,11 +74,18 @@ func DiffConfig(ctx context.Context, x Request, in *spec.AppVersions) (*spec.Con
 	if err != nil {
 		return nil, err
 	}
-	out := &spec.ConfigDiff{App: in.App, From: a.Number, To: b.Number, Changes: []spec.KeyChange{}}
-	for _, d := range appconfig.Diff(a, b) {
-		if in.Key == nil || d.Key == *in.Key {
-			out.Changes = append(out.Changes, spec.KeyChange(d))
+	direct, err := s.Direct(ctx, in.App, b)
+	changes := keyChanges(appconfig.Diff(a, b), in.Key)
+	return &spec.ConfigDiff{App: in.App, From: a.Number, To: b.Number, Changes: changes, Direct: len(direct) > 0}, err
+}
+
+// keyChanges returns the differences of a key, or all if key is nil.
+func keyChanges(all []appconfig.Difference, key *string) []spec.KeyChange {
+	list := []spec.KeyChange{}
+	for _, d := range all {
+		if key == nil || d.Key == *key {
+			list = append(list, spec.KeyChange(d))
 		}
 	}
-	return out, nil
+	return list
 }

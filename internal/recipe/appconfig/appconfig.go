@@ -19,8 +19,8 @@
 // that names the version on which it is based fails if there was another commit in the meantime. A rollback is a
 // commit.
 //
-// Limitations: clients can change the nodes without a commit. Readers and watches see such a change at once, and the
-// next version includes it, but it has no version and no author of its own: see Change.Exact. New keys
+// Limitations: clients can change the nodes without a commit. Readers and watches see such a direct write at once: see
+// Change.Exact. The next commit stores it as a version without an author, before its own. New keys
 // and versions get the ACL of the application's node. To read its digest entries, a client that commits needs the
 // permission to administer the node. It must also be able to read all values.
 package appconfig
@@ -82,6 +82,7 @@ type Config struct {
 	Node   op.Stat // the application's node; zero for an older version or if there is no node
 
 	changed op.Zxid // of the last commit, or of a later write to the nodes
+	hidden  string  // name of a child that the caller may not read; empty if there is none
 }
 
 // Tag returns the stat whose ETag stands for these values, and can be used in Change.If. It is that of the application's node,
@@ -101,7 +102,8 @@ type record struct {
 	Set        int    `json:"set,omitempty"`
 	Deleted    int    `json:"deleted,omitempty"`
 	RolledBack int64  `json:"rolled_back_to,omitempty"`
-	Bytes      int64  `json:"bytes"` // encoded size of the values
+	Bytes      int64  `json:"bytes"`            // encoded size of the values
+	Direct     bool   `json:"direct,omitempty"` // only in the history, where isVersion doesn't look
 }
 
 // parseRecord decodes a record. For data that isn't from a commit, the version has number 0.
@@ -109,6 +111,9 @@ func parseRecord(data []byte, at op.Time, written op.Zxid) (Version, int64) {
 	var r record
 	if json.Unmarshal(data, &r) != nil || r.Version < 1 {
 		return Version{Written: written}, 0
+	}
+	if r.Direct { // a condition on this version must not hold for the one that was stored with it
+		written--
 	}
 	return Version{r.Version, r.Author, r.Comment, r.Set, r.Deleted, r.RolledBack, at, written}, r.Bytes
 }
@@ -160,7 +165,6 @@ type current struct {
 	Config
 	keys   map[string]op.Cond // conditions that the values haven't changed
 	others map[string]bool    // children that aren't values
-	hidden string             // name of a child that the caller may not read; empty if there is none
 	has    bool               // the history exists
 }
 
@@ -337,6 +341,16 @@ func noVersion(err error, app string, number int64) error {
 	out := *e
 	out.Detail = fmt.Sprintf("version %d of %s is no longer stored", number, app)
 	return &out
+}
+
+// Direct returns what was written to the nodes of c since its version; nothing if that version is
+// missing, or if it or a value is hidden. Zxids would miss a write during the commit.
+func (s *Settings) Direct(ctx context.Context, app string, c Config) ([]Difference, error) {
+	stored, err := s.At(ctx, app, c.Number, op.ReadOptions{Level: op.Eventual, MinZxid: c.Zxid})
+	if c.hidden != "" || errors.Is(err, &op.Error{Code: op.NoNode}) || errors.Is(err, &op.Error{Code: op.Denied}) {
+		return nil, nil
+	}
+	return Diff(stored, c), err
 }
 
 // Difference is a key whose values differ between two configurations. nil means that there is no value.

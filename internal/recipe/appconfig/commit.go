@@ -88,7 +88,7 @@ func (x *Change) check() error {
 	return nil
 }
 
-// Previous stands for the version before the current one.
+// Previous stands for the version before the last change: after a direct write, the newest one.
 const Previous = -1
 
 // Rollback restores the values of an earlier version, which may be Previous, as a new version. It ignores Values and Replace of
@@ -97,7 +97,14 @@ func (s *Settings) Rollback(ctx context.Context, app string, number int64, x Cha
 	return s.commit(ctx, app, x, func(c *current, x *Change) error {
 		n := number
 		if n == Previous {
+			direct, err := s.Direct(ctx, app, c.Config)
+			if err != nil {
+				return err
+			}
 			n = c.Number - 1
+			if len(direct) > 0 {
+				n = c.Number
+			}
 		}
 		if number == Previous && n < 1 {
 			return attempt.Refuse(&op.Error{Code: op.NoNode, Outcome: op.Decided, Detail: app + " has no version before the current one"})
@@ -157,7 +164,9 @@ func (s *Settings) plan(ctx context.Context, dir string, c *current, x Change) (
 	if p.kept, err = s.kept(ctx, dir, op.ReadOptions{Level: op.Eventual, MinZxid: c.Zxid}); err != nil {
 		return nil, err
 	}
-	return append(p.all(x), version), nil
+	direct, err := s.Direct(ctx, op.Base(dir), c.Config)
+	p.storeDirect(direct)
+	return append(p.all(x), version), err
 }
 
 // Meets returns a *Conflict if the configuration of app doesn't meet a Change.If.
@@ -316,24 +325,37 @@ func (p *plan) fits() *op.Error {
 
 // all returns all operations of the commit. Deletions come first, so that their space counts as free for the quota.
 func (p *plan) all(x Change) []op.Op {
-	values := marshal(p.values)
-	rec := record{
-		Version: p.now.Number + 1, Author: x.Author, Comment: x.Comment, Set: p.set, Deleted: p.deleted,
-		RolledBack: x.rolledBack, Bytes: int64(len(values)),
-	}
-	if n := len(p.kept); n > 0 { // a user has overwritten the data of the application's node
-		rec.Version = max(rec.Version, p.kept[n-1].Number+1)
-	}
-	ops := append(p.forget(rec.Bytes), p.app(marshal(rec)))
+	rec := record{Author: x.Author, Comment: x.Comment, Set: p.set, Deleted: p.deleted, RolledBack: x.rolledBack}
+	rec = p.store(rec, marshal(p.values))
+	ops := append(p.forget(), p.app(marshal(rec)))
 	if !p.now.has {
 		// Recognised by treefile/recognise.go.
 		ops = append(ops, &op.Create{Path: historyOf(p.dir)})
 	}
 	ops = append(ops, p.ops...)
-	path := versionPath(p.dir, rec.Version)
-	ops = append(ops, &op.Create{Path: path, Data: marshal(rec)}, &op.Create{Path: op.Join(path, valuesName), Data: values})
 	p.guard(ops)
 	return ops
+}
+
+// store plans the next version of the history, and returns its complete record.
+func (p *plan) store(rec record, values []byte) record {
+	rec.Version, rec.Bytes = p.now.Number+1, int64(len(values))
+	if n := len(p.kept); n > 0 { // also if a user has overwritten the data of the application's node
+		rec.Version = max(rec.Version, p.kept[n-1].Number+1)
+	}
+
+	path := versionPath(p.dir, rec.Version)
+	p.kept = append(p.kept, keptVersion{Version{Number: rec.Version}, path, rec.Bytes})
+	p.ops = append(p.ops, &op.Create{Path: path, Data: marshal(rec)}, &op.Create{Path: op.Join(path, valuesName), Data: values})
+	return rec
+}
+
+// storeDirect plans a version for direct writes, unless its size could make the commit fail.
+func (p *plan) storeDirect(direct []Difference) {
+	if values := marshal(p.now.Values); len(direct) > 0 && len(values) <= MaxBytes {
+		set := len(slices.DeleteFunc(direct, func(d Difference) bool { return d.To == nil }))
+		p.store(record{Comment: "written directly, before this time", Set: set, Deleted: len(direct) - set, Direct: true}, values)
+	}
 }
 
 // app writes the application's node, which every commit changes.
@@ -348,9 +370,9 @@ func (p *plan) app(data []byte) op.Op {
 // cond returns the condition that nobody has committed a change in the meantime.
 func (c *current) cond() op.Cond { return op.Cond{Version: c.Node.Version, Mzxid: c.Node.Mzxid} }
 
-// forget deletes the oldest versions, so that a new one with this size fits into the limits.
-func (p *plan) forget(bytes int64) []op.Op {
-	count := len(p.kept) + 1
+// forget deletes the oldest versions, so that the new ones fit into the limits.
+func (p *plan) forget() []op.Op {
+	count, bytes := len(p.kept), int64(0)
 	for _, k := range p.kept {
 		bytes += k.bytes
 	}

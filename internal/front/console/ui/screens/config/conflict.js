@@ -9,8 +9,8 @@ import { configURL } from './commit.js'
 const period = 60_000
 
 /**
- * Returns the version that has given a key its value, if that is known. A plain write to the node
- * has no version, and the history lists it under the next one, whose author hasn't made it.
+ * Returns the version that has given a key its value, if that is known. The history can list a
+ * direct write to the node under a later version, whose author hasn't made it.
  * @type {(app: string, key: string, value: string | null) => KeyVersion | undefined}
  */
 function useOrigin(app, key, value) {

@@ -62,9 +62,9 @@ export const Written = ({ of: v }) =>
 export function Versions({ app, config }) {
   const url = configURL(app)
   const [chosen, choose] = useState(0)
-  /** @type {Live<{versions: Version[]}>} */
+  /** @type {Live<{versions: Version[], direct?: Difference[]}>} */
   const { data, problem } = useLive(eventual(`${url}/history`))
-  const earlier = chosen || data?.versions[1]?.version
+  const earlier = chosen || data?.versions[data.direct ? 0 : 1]?.version
   useCommands(
     {
       title: 'List the versions', url: `${url}/history`, coord: coord.versions(app),
@@ -81,15 +81,20 @@ export function Versions({ app, config }) {
   if (!data.versions.length) return html`<${Empty} title="This application has no versions" />`
 
   return html`<ol class="box entries versions" aria-label="Versions">
+    ${data.direct && html`<li key="direct">
+      <div class="line">Written directly to the nodes<span class="tag right">current</span></div>
+      <${Differences} of=${data.direct} />
+    </li>`}
     ${data.versions.map((v, i, all) => {
-      const open = chosen ? v.version === chosen : i === 0
+      const current = i === 0 && !data.direct
+      const open = chosen ? v.version === chosen : current
       return html`<li key=${v.version}>
         <div class="line">
           <button class="link" aria-expanded=${open} onClick=${() => choose(v.version)}>
             Version ${v.version}
           </button>
           <span class="note cut"><${Written} of=${v} /></span>
-          ${i === 0 ? html`<span class="tag right">current</span>` : config?.may_write && html`
+          ${current ? html`<span class="tag right">current</span>` : config?.may_write && html`
             <${Action} kind="right" onClick=${() => confirmRollback(config, v.version, () => choose(0))}>
               Roll back…
             <//>`}
