@@ -40,7 +40,11 @@ func readQueue(ctx context.Context, x Request, q *queue.Queue, in *spec.PollName
 	if err != nil {
 		return nil, noQueue(err, in.Name)
 	}
-	_, oldest := x.State().Backlog(op.Join(queue.Dir, in.Name))
+
+	var oldest op.Time
+	if i.Len > 0 { // 0 also if the caller may not read the items, which Backlog doesn't check
+		_, oldest = x.State().Backlog(op.Join(queue.Dir, in.Name))
+	}
 	return &spec.Queue{
 		Queue: in.Name, Length: i.Len, Received: i.Claimed, Delayed: i.Delayed, Failed: i.Failed, MaxItems: i.Items, MaxBytes: i.Bytes,
 		MaxAttempts: unusual(i.Attempts), RetryDelay: unusualDelay(i.RetryDelay), Next: x.State().Zxid(), Oldest: oldest, ReceivedSince: i.Taken,
