@@ -8,11 +8,14 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/gorilla/websocket"
 
 	"github.com/coord-kv/coord/internal/front/console/view"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -150,6 +153,7 @@ func TestConsoleViewsObeyRules(t *testing.T) {
 		c.want(201, "ops", "POST /v1/locks/"+name+"?owner=private&ttl=1h")
 		c.want(201, "ops", "POST /v1/elections/"+name+"?candidate=private&ttl=1h")
 		c.want(201, "ops", "POST /v1/queues/"+name+"/items private")
+		c.want(201, "ops", "POST /v1/once/"+name+"?owner=private&every=1h&ttl=1h")
 		c.want(201, "ops", "PUT /v1/services/"+name+`/instances/private {"address":"a","port":1,"ttl":"1h"}`)
 		c.want(200, "ops", "PUT /v1/config/"+name+` {"values":{"k":"private"}}`)
 	}
@@ -260,6 +264,7 @@ func TestConsoleFind(t *testing.T) {
 
 func TestConsoleAttention(t *testing.T) {
 	f := newClosed(t)
+	f.m.tell(func() { f.m.wall = op.Time(time.Now().UnixMilli()) }) // or each item would be a backlog
 	c := f.dialConsole()
 	for _, i := range []string{"up/instances/a critical", "up/instances/b warning", "down/instances/a critical", "gone/instances/a passing"} {
 		path, status, _ := strings.Cut(i, " ")
@@ -270,14 +275,14 @@ func TestConsoleAttention(t *testing.T) {
 	f.administer(&op.Create{Path: "/services/curator", Kind: op.Container})
 	c.want(201, "ops", "POST /v1/queues/fine/items a")
 	const down = `{"name":"down","kind":"critical","count":1},{"name":"expected","kind":"empty"}],`
-	c.has("ops", "attention", `"queues":{"rows":[],`)
-	c.has("ops", "attention", `"services":{"rows":[`+down)
+	c.has("ops", "attention", `"queues":{"more":0,"partial":false,"rows":[],`)
+	c.has("ops", "attention", `"rows":[`+down)
 
 	c.want(200, "ops", "DELETE /v1/nodes/services/gone?recursive")
-	c.has("ops", "attention", `"services":{"rows":[{"name":"gone","kind":"empty","since":`)
-	c.has("ops", "attention?dismissed=99999999999999", `"services":{"rows":[`+down)
+	c.has("ops", "attention", `"rows":[{"name":"gone","kind":"empty","since":`)
+	c.has("ops", "attention?dismissed=99999999999999", `"rows":[`+down)
 	c.has("ops", "services?filter=gone", `"name":"gone"`)
-	c.has("eve", "attention", `"services":{"rows":[],`)
+	c.has("eve", "attention", `"services":{"more":0,"partial":false,"rows":[],`)
 	f.administer(&op.SetRule{Path: "/services/gone", ACL: only("eve")})
 	c.has("eve", "attention", `"name":"gone"`)
 
@@ -378,4 +383,97 @@ func TestKafkaIsNoApplication(t *testing.T) {
 		t.Error(a.Body)
 	}
 	c.has("", "configs", `"total":2`)
+}
+
+// TestConsoleHungWork: each kind of trouble is named once it is old enough, and none hides another.
+func TestConsoleHungWork(t *testing.T) {
+	var now atomic.Int64
+	f := newFixture(t, func(c *Config) { c.Now = func() time.Time { return time.UnixMilli(now.Load()) } })
+	now.Store(int64(f.m.wall))
+	c := f.dialConsole()
+	want := func(screen, kinds string) {
+		t.Helper()
+		var all map[string]struct{ Rows []struct{ Name, Kind string } }
+		json.Unmarshal([]byte(c.want(200, "", "GET /ui/views/attention?limit=4").Body), &all)
+		if got := fmt.Sprint(all[screen].Rows); got != kinds {
+			t.Errorf("%s that need attention: %s, want %s", screen, got, kinds)
+		}
+	}
+
+	c.want(200, "", "PUT /v1/queues/mail?max_items=2")
+	c.want(201, "", "POST /v1/queues/mail/items a")
+	c.want(201, "", "POST /v1/queues/mail/items b")
+	c.want(201, "", "POST /v1/queues/mail/receive?ttl=1h")
+	c.want(201, "", "PUT /v1/nodes/queues/mail/failed/99-0000000009?parents")
+	c.want(201, "", "POST /v1/queues/later/items?delay=24h a")
+	now.Add((59 * time.Minute).Milliseconds())
+	want("queues", "[{mail failed} {mail full}]")
+	now.Add((2 * time.Minute).Milliseconds())
+	want("queues", "[{mail taken} {mail failed} {mail backlog} {mail full}]")
+
+	for name, record := range map[string]string{
+		"a": `{"status":"exit code 0"}`, "b": `{"status":"no panic, exit code 1"}`, "c": "damaged", "d": `{"status":"exit code 10"}`,
+		"e": `{"status":"panic"}`, "f": `{"failed":true}`, "g": `{"failed":true}`, "h": `{"failed":true}`,
+	} {
+		c.want(201, "", "PUT /v1/nodes/once/"+name+"/last?parents "+record)
+	}
+	for job, node := range map[string]string{"i": "period", "j": "run", "k": ""} {
+		c.want(201, "", "POST /v1/once/"+job+"?every=24h&ttl=1h")
+		if node != "" {
+			c.want(200, "", "DELETE /v1/nodes/once/"+job+"/"+node)
+		}
+	}
+	want("jobs", "[{c damaged} {d failed_run} {e failed_run} {f failed_run} {g failed_run} {i overdue} {j unfinished}]")
+	c.has("", "jobs?limit=1", `{"rows":[{"once":"c"`)
+	c.has("", "jobs?limit=1&offset=8", `{"rows":[{"once":"a"`)
+}
+
+// TestConsoleBounds: a cut check says so, and other teams' names don't count.
+func TestConsoleBounds(t *testing.T) {
+	f := newClosed(t)
+	f.administer(&op.SetLevel{Level: stateversion.Newest})
+	for i := range 3 {
+		many := &op.Txn{}
+		for j := range 1000 {
+			many.Then = append(many.Then, &op.Create{Path: fmt.Sprintf("/once/a-%d-%d", i, j), Parents: true})
+		}
+		f.administer(many)
+	}
+	f.administer(&op.Create{Path: "/once/z/last", Data: []byte(`{"failed":true}`), Parents: true}, &op.SetRule{Path: "/once/z", ACL: only("eve")})
+
+	c := f.dialConsole()
+	c.has("ops", "attention", `"jobs":{"more":0,"partial":true,"rows":[]`)
+	c.has("eve", "attention", `"jobs":{"more":0,"partial":false,"rows":[{"name":"z"`)
+	f.administer(&op.Create{Path: "/once/y-1/last", Data: []byte("damaged"), Parents: true})
+	c.want(200, "ops", `PUT /v1/rules/once/y-?prefix {"acl":[{"scheme":"user","id":"eve","perms":"r"}]}`)
+	c.has("eve", "attention", `"partial":false,"rows":[{"name":"y-1","kind":"damaged"},{"name":"z"`)
+	c.has("ops", "jobs?filter=z", `"once":"z"`)
+}
+
+// TestConsoleShowsTakenItems: they come first, the longest first, wherever they are in the queue.
+func TestConsoleShowsTakenItems(t *testing.T) {
+	c := newFixture(t).dialConsole()
+	for range 3 {
+		c.want(201, "", "POST /v1/queues/mail/items?delay=1h&priority=9 delayed")
+	}
+	for _, item := range []string{"priority=0 first", "priority=1 second", "priority=2 third"} {
+		c.want(201, "", "POST /v1/queues/mail/items?"+item)
+		c.want(201, "", "POST /v1/queues/mail/receive?ttl=1h")
+	}
+
+	var got struct {
+		Info  struct{ Received, Delayed int }
+		Items []struct {
+			Data string
+			Due  int64
+		}
+	}
+	json.Unmarshal([]byte(c.want(200, "", "GET /ui/views/queue?name=mail&limit=2").Body), &got)
+	shown := fmt.Sprint(got.Info)
+	for _, i := range got.Items {
+		shown += fmt.Sprint(" ", i.Data, ":", i.Due != 0)
+	}
+	if want := "{3 3} first:false second:false delayed:true delayed:true"; shown != want {
+		t.Errorf("the queue shows %s, want %s", shown, want)
+	}
 }

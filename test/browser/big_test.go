@@ -3,7 +3,10 @@ package browser
 import (
 	"flag"
 	"fmt"
+	"io"
+	"net/http"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -60,4 +63,76 @@ func TestBigCluster(t *testing.T) {
 		ms := slices.Sorted(slices.Values(times[s[0]]))
 		t.Logf("%-22s median %4.0f ms, slowest %4.0f ms, %5.1f KiB", s[0], ms[rounds/2], ms[rounds-1], float64(bytes[s[0]])/1024)
 	}
+}
+
+// TestBigRecipes prints how much processor time the member takes for the views of many jobs, or of many items.
+func TestBigRecipes(t *testing.T) {
+	if !*big {
+		t.Skip("needs -big")
+	}
+	const item = `{"op":"create","path":"/queues/shop-mail/items/99-%010[1]d","data":"value"}`
+	const delay = `,{"op":"create","kind":"ttl","ttl":"1h","path":"/queues/shop-mail/claims/`
+	queueViews := []string{"attention", "queues", "queue?name=shop-mail"}
+	bin := buildCoord(t)
+
+	for _, c := range []struct {
+		name, ops string
+		views     []string
+	}{
+		{"jobs", `{"op":"create","parents":true,"path":"/once/job-%06d/last","data":"{\"owner\":\"web\",\"status\":\"exit code 0\"}"}`,
+			[]string{"attention", "jobs", "jobs?filter=job-099999"}},
+		{"waiting", item, queueViews},
+		{"delayed", item + delay + `due-%010[1]d"}`, queueViews},
+		{"retried", item + delay + `99-%010[1]d"}`, queueViews},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			m := startDev(t, bin)
+			m.do("PUT", "/queues/shop-mail?max_items=1000000", "")
+			for n := 0; n < 100_000; n += 500 {
+				var ops []string
+				for i := range 500 {
+					ops = append(ops, fmt.Sprintf(c.ops, n+i))
+				}
+				m.do("POST", "/txn", `{"ops":[`+strings.Join(ops, ",")+`]}`)
+			}
+
+			tokens := m.addTeam()
+			for _, account := range []string{"ops", "shop"} {
+				m.token = tokens[account]
+				for _, view := range c.views {
+					const rounds = 20
+					before := m.processorTime()
+					for range rounds {
+						m.get("/ui/views/" + view)
+					}
+					t.Logf("%-4s %-24s %3.0f ms", account, view, (m.processorTime()-before)*1000/rounds)
+				}
+			}
+		})
+	}
+}
+
+// get reads a path outside the API.
+func (m *member) get(path string) string {
+	r, _ := http.NewRequestWithContext(m.t.Context(), "GET", m.url+path, nil)
+	r.Header.Set("Authorization", "Bearer "+m.token)
+	res, err := http.DefaultClient.Do(r)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	defer res.Body.Close()
+
+	body, err := io.ReadAll(res.Body)
+	if err != nil || res.StatusCode != http.StatusOK {
+		m.t.Fatalf("GET %s: %v: %s", path, err, body)
+	}
+	return string(body)
+}
+
+func (m *member) processorTime() (seconds float64) {
+	_, rest, _ := strings.Cut(m.get("/metrics"), "\nprocess_cpu_seconds_total ")
+	if _, err := fmt.Sscan(rest, &seconds); err != nil {
+		m.t.Fatal("the metrics lack the processor time: ", err)
+	}
+	return seconds
 }

@@ -98,7 +98,7 @@ func pictureCluster(t *testing.T) {
 	p.see(".verdict", "Degraded")
 	p.until("/Down for [4-9]/.test(document.body.innerText)")
 	p.gone(".old", "")
-	p.picture("console", 1440, 540)
+	p.picture("console", 1440, 800)
 }
 
 func pictureEditor(t *testing.T) {

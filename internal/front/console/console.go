@@ -21,8 +21,9 @@
 //
 // # What the views read
 //
-//	attention           10,000 nodes of each kind, and the waiters of the five locks with the longest waits; no locks if there are
-//	                    more than 10,000
+//	attention           10,000 nodes of each kind (2,500 jobs) and 10,000 claims, among a team's own names; the waiters of the five
+//	                    locks with the longest waits, but none if there are more than 10,000. It reports a check that was cut short.
+//	queues, jobs        all names; 10,000 claims of each queue (200,000 for its details), but no delays of pushes; 2,500 jobs
 //	search              about 20,000 nodes in each request, until it has 8 matches; the first 20,000 of each recipe
 //	an account's paths  the first 200
 //
@@ -39,7 +40,7 @@
 //	all others                        37 to 86 ms  163 ms   1 KiB or less, without the load
 //
 // The table leaves out two periodic reads. Every screen checks what needs attention every 3 seconds. The cluster screen reads the load
-// every 10 seconds: 360 samples of about 90 bytes, once the member has run for an hour.
+// every 10 seconds: 360 samples of about 90 bytes, once the member has run for an hour. TestBigRecipes measures jobs and queues.
 package console
 
 import (

@@ -1,7 +1,7 @@
 // The frame of the console: top bar, navigation, keys.
 import { html, render, useEffect } from './shared/preact.js'
 import { ThemeButton } from './shared/theme.js'
-import { Badge, summary, useAttention } from './attention.js'
+import { Badge, summary, unchecked, useAttention } from './attention.js'
 import { coord } from './cli.js'
 import { Overlays } from './dialogs.js'
 import { oldSince, pulse, useLive } from './live.js'
@@ -14,6 +14,7 @@ import { Cluster, otherConsoles, Verdict } from './screens/cluster.js'
 import { Configuration } from './screens/config/list.js'
 import { Elections } from './screens/elections.js'
 import { Events } from './screens/events.js'
+import { Jobs } from './screens/jobs.js'
 import { Locks } from './screens/locks.js'
 import { Queues } from './screens/queues.js'
 import { Services } from './screens/services.js'
@@ -29,6 +30,7 @@ const screens = [
   { id: 'sessions', key: 's', title: 'Sessions', Screen: Sessions },
   { id: 'services', key: 'v', title: 'Services', Screen: Services },
   { id: 'queues', key: 'q', title: 'Queues', Screen: Queues },
+  { id: 'jobs', key: 'j', title: 'Jobs', Screen: Jobs },
   { id: 'config', key: 'f', title: 'Configuration', Screen: Configuration },
   { id: 'access', key: 'a', title: 'Access', Screen: Access, separated: true },
 ]
@@ -83,7 +85,7 @@ function App() {
   return html`
     <div class="app">
       <header class="bar">
-        <${Verdict} ...${health} concerns=${concerns} />
+        <${Verdict} ...${health} concerns=${concerns} unchecked=${unchecked(attention)} />
         <${Search} />
         <${Freshness} />
         <${ThemeButton} />

@@ -1,8 +1,9 @@
 // What is wrong with applications, as opposed to members: in the top bar, in the navigation and on the first screen.
 import { html } from './shared/preact.js'
+import { coord } from './cli.js'
 import { count, plural } from './format.js'
 import { useLive, view } from './live.js'
-import { Age, Finding, Flag } from './parts.js'
+import { Age, Copyable, Finding, Flag } from './parts.js'
 import { href } from './route.js'
 import { Store } from './store.js'
 
@@ -13,31 +14,62 @@ dismissed.listeners.add(time => localStorage.setItem('dismissed', String(time)))
 /** @type {() => Attention} */
 export const useAttention = () => useLive(view('attention', { limit: 5, dismissed: dismissed.use() }), 3000).data ?? {}
 
-/** @type {(of: Page<Concern>) => Severity} */
+/** @type {(of: Concerns) => Severity} */
 const severity = of => (of.rows.some(c => ['empty', 'critical', 'deadlock'].includes(c.kind)) ? 'bad' : 'warn')
 
 /** Returns a text such as "1 queue, 2 services"; "" if all is well. */
 export const summary = (/** @type {Attention} */ all) =>
   Object.entries(all).flatMap(([screen, of]) => (of.total ? plural(of.total, screen.slice(0, -1)) : [])).join(', ')
 
-/** @param {{of?: Page<Concern>}} props */
+/** @param {{of?: Concerns}} props */
 export const Badge = ({ of }) => of?.total ? html`<${Flag} kind=${severity(of)}>${count(of.total)}<//>` : null
 
-/** @type {Record<string, (c: Concern) => Content>} */
-const texts = {
-  empty: c => (c.since ? html`lost its last instance <${Age} since=${c.since} /> ago` : 'has no instance'),
-  critical: c => `has ${plural(c.count, 'instance')}, ${c.count === 1 ? 'which is' : 'all'} critical`,
-  failed: c => `has ${plural(c.count, 'failed item')}`,
-  full: c => `is at or near its limit, with ${plural(c.count, 'item')}`,
+/** Returns a text such as "jobs and queues" for what a bound has kept from a complete check. */
+export const unchecked = (/** @type {Attention} */ all) => Object.keys(all).filter(screen => all[screen].partial).join(' and ')
+
+const age = (/** @type {Concern} */ c) => html`<${Age} since=${c.since} />`
+
+/**
+ * For each kind, the most urgent first: what is wrong, what its command does, and the command.
+ * @type {Record<string, (c: Concern) => [Content, string, string]>}
+ */
+const kinds = {
+  empty: c => [c.since ? html`lost its last instance ${age(c)} ago` : 'has no instance', 'List the services', coord.services()],
+  critical: c => [`has ${plural(c.count, 'instance')}, ${c.count === 1 ? 'which is' : 'all'} critical`, 'Show why', coord.showService(c.name)],
+
+  taken: c => [
+    c.count === 1 ? html`has an item that was taken ${age(c)} ago` : html`has ${count(c.count)} items that were taken up to ${age(c)} ago`,
+    `If its worker hangs, fail the ${c.count === 1 ? 'item' : 'oldest'}`, coord.failItem(c.name, c.detail),
+  ],
+  backlog: c => [html`has ${plural(c.count, 'waiting item')}; the oldest was pushed ${age(c)} ago`, 'See whether a worker takes items', coord.showQueue(c.name)],
+  failed: c => [`has ${plural(c.count, 'failed item')}`, 'Show why', coord.failedItems(c.name)],
+  full: c => [`is at or near its limit, with ${plural(c.count, 'item')}`, 'Show its limits', coord.queueLimits(c.name)],
+
+  overdue: c => [html`is overdue: its run began ${age(c)} ago, and later starts are skipped`, 'If it hangs, stop the run', coord.stopRun(c.name, c.detail)],
+  damaged: c => ['can’t start, because the record of its last run is damaged', 'Delete the record', coord.deleteLastRun(c.name)],
+  unfinished: () => ['didn’t finish its run of this period', 'List the jobs', coord.jobs()],
+  failed_run: c => [html`failed ${age(c)} ago${c.detail && html`: <bdi>${c.detail}</bdi>`}`, 'Show who ran it', coord.lastRun(c.name)],
 }
 
-/** @param {{screen: string, of?: Page<Concern>, one: string, many: string}} props */
-function Concerns({ screen, of, one, many }) {
+/** @param {{screen: string, of: Concern}} props */
+function Entry({ screen, of: c }) {
+  const [text, purpose, command] = kinds[c.kind](c)
+  return html`<li>
+    <p class="dim"><a href=${href(screen, c.name)}><bdi>${c.name}</bdi></a> ${text}.</p>
+    <span class="note">${purpose}</span>
+    <${Copyable} text=${command} />
+  </li>`
+}
+
+/** @param {{screen: string, of?: Concerns, one: string, many: string}} props */
+function Entries({ screen, of, one, many }) {
   if (!of?.total) return null
-  const gone = Math.max(0, ...of.rows.map(c => +new Date(c.since ?? 0)))
+  const order = Object.keys(kinds)
+  const rows = of.rows.toSorted((a, b) => order.indexOf(a.kind) - order.indexOf(b.kind))
+  const gone = Math.max(0, ...rows.map(c => (c.kind === 'empty' ? +new Date(c.since ?? 0) : 0)))
   return html`<${Finding} kind=${severity(of)} title=${of.total === 1 ? one : `${count(of.total)} ${many}`}>
-    ${of.rows.map(c => html`<p class="dim"><a href=${href(screen, c.name)}><bdi>${c.name}</bdi></a> ${texts[c.kind](c)}.</p>`)}
-    ${of.total > of.rows.length && html`<p><a href=${href(screen)}>${count(of.total - of.rows.length)} more</a></p>`}
+    <ul class="concerns">${rows.map(c => html`<${Entry} key=${c.kind + c.name} screen=${screen} of=${c} />`)}</ul>
+    ${of.more > 0 && html`<p><a href=${href(screen)}>${count(of.more)} more</a></p>`}
     ${gone > 0 && html`<p class="note">Stopped on purpose? <button class="link" onClick=${() => dismissed.set(gone)}>Dismiss lost services</button></p>`}
   <//>`
 }
@@ -46,7 +78,10 @@ function Concerns({ screen, of, one, many }) {
  * Locks have findings of their own, with repairs.
  * @param {{attention: Attention}} props
  */
-export const ApplicationFindings = ({ attention }) => html`<div class="concerns">
-  <${Concerns} screen="services" of=${attention.services} one="A service is down" many="services are down" />
-  <${Concerns} screen="queues" of=${attention.queues} one="A queue needs attention" many="queues need attention" />
-</div>`
+export const ApplicationFindings = ({ attention }) => html`
+  <${Entries} screen="services" of=${attention.services} one="A service is down" many="services are down" />
+  <${Entries} screen="jobs" of=${attention.jobs} one="A job needs attention" many="jobs need attention" />
+  <${Entries} screen="queues" of=${attention.queues} one="A queue needs attention" many="queues need attention" />
+  ${unchecked(attention) && html`<${Finding} kind="warn" title="Not all ${unchecked(attention)} were checked">
+    <p class="dim">There are too many for this screen, or some couldn’t be read, so more may need attention. Their screens have a filter.</p>
+  <//>`}`

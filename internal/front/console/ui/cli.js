@@ -91,8 +91,18 @@ export const coord = {
   showQueue: (name = '') => line('queues show', [name]),
   pushItem: (name = '', data = '') => line('queues push', [name, data]),
   cancelItem: (name = '', id = '') => line('queues cancel', [name, id]),
+  failItem: (name = '', id = '') => line('queues fail', [name, id]),
+  failedItems: (name = '') => line('queues failed', [name]),
+  queueLimits: (name = '') => line('queues limits', [name]),
+  retryAll: (name = '') => line('queues retry', [name], ['--all']),
   retryItem: (name = '', id = '') => line('queues retry', [name, id]),
   dropItem: (name = '', id = '') => line('queues drop', [name, id]),
+
+  jobs: () => line('once ls'),
+  exampleJob: () => line('once backup --every 1h') + ' -- sleep 60',
+  stopRun: (name = '', token = '') => line('rm', [`/once/${name}/run`], ['--if-match', `${token}.0`]),
+  lastRun: (name = '') => line('get', [`/once/${name}/last`]),
+  deleteLastRun: (name = '') => line('rm', [`/once/${name}/last`]),
 
   applications: () => line('config ls'),
   values: (app = '') => line('config get', [app]),

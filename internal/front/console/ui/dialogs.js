@@ -31,6 +31,13 @@ function Dialog({ title, kind, children }) {
   return html`<dialog ref=${dialog} class=${kind} aria-labelledby="dialog-title"><h2 id="dialog-title">${title}</h2>${children}</dialog>`
 }
 
+/** Shows something that needs no answer. */
+export const show = (title = '', /** @type {Content} */ content) => current.set(html`
+  <${Dialog} key=${{}} kind="review" title=${title}>
+    ${content}
+    <div class="tools closing"><button class="btn right" onClick=${close}>Close</button></div>
+  <//>`)
+
 const language = new Store('curl')
 
 /** @param {{commands: Command[]}} props */

@@ -26,6 +26,8 @@ export function duration(ms = 0) {
   return h < 48 ? `${h} h` + (min % 60 ? ` ${min % 60} min` : '') : `${Math.floor(h / 24)} d`
 }
 
+export const exactDuration = (ms = 0) => (ms < 1000 ? `${Math.max(0, ms)} ms` : duration(ms))
+
 /** Reads a duration of the API, such as "1m30s". */
 export function milliseconds(text = '') {
   /** @type {Record<string, number>} */

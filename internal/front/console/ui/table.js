@@ -68,6 +68,7 @@ function useSteady(rows, id, hold) {
  * @property {(props: {name: string}) => Content} [Details] without it, the list has the whole width
  * @property {(props: {page: Page<T>}) => Content} [Findings]
  * @property {() => Content} [Tools] beside the filter
+ * @property {(page: Page<T>) => Content} [note] what the list leaves out
  */
 
 /**
@@ -106,6 +107,7 @@ export function ListScreen(list) {
             : html`<${Empty} ...${list.empty} />`}
         </div>
         ${data && html`<${Pager} page=${data} onMove=${(offset = 0) => setQuery({ ...query, offset })} />`}
+        ${data && list.note?.(data) && html`<p class="note pager">${list.note(data)}</p>`}
       </div>
       ${selected && html`<section class="pane details" aria-label="Details" tabindex="0"><${list.Details} key=${selected} name=${selected} /></section>`}
     </div>`

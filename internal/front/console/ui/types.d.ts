@@ -63,8 +63,9 @@ type Status = {
   reports: Record<string, { age: number; behind: number; free: number }>
 }
 type Sample = { uptime: number; applied: number; pending: number; sessions: number; leases: number; memory_used: number }
-type Concern = { name: string; kind: string; count?: number; since?: string }
-type Attention = Record<string, Page<Concern>>
+type Concern = { name: string; kind: string; count?: number; since?: string; detail?: string }
+type Concerns = { rows: Concern[]; more: number; total: number; partial: boolean }
+type Attention = Record<string, Concerns>
 
 type Stat = {
   etag: string
@@ -101,7 +102,7 @@ type Upload = {
 type Identity = { scheme: string; id: string }
 type Grant = Identity & { perms: string }
 type Place = { path: string; perms: string; prefix?: boolean }
-type Rights = { rules: boolean; administrator: boolean; perms: string; denied_by_acl: string }
+type Rights = { rules: boolean; administrator: boolean; perms: string; denied_by_acl: string; children_denied: Record<string, boolean> }
 
 type Party = { owner: string; token: string; session?: string; since: string; until?: string; ended?: string; by?: string }
 type Contest = {
@@ -140,8 +141,24 @@ type Instance = {
   since: string
   session?: string
 }
-type Queue = { queue: string; length: number; received: number; delayed?: number; failed?: number; max_items: number; max_attempts?: number; retry_delay?: string }
-type Item = { id: string; data: string; priority: number; pushed: string; attempts?: number; session?: string; due?: string; reason?: string }
+type Queue = {
+  queue: string
+  length: number
+  received: number
+  delayed?: number
+  failed?: number
+  oldest?: string
+  received_since?: string
+  max_items: number
+  max_attempts: number
+  retry_delay: string
+  partial: boolean
+}
+type FailedItem = { id: string; data: string; priority: number; pushed: string; attempts?: number; reason?: string }
+/** taken and due are in Unix milliseconds, or 0. */
+type Item = FailedItem & { taken?: number; session?: string; consumer?: string; due?: number }
+type JobRecord = { owner: string; token: string; status: string; failed: boolean; began: string; ended: string }
+type Job = { once: string; state: string; run?: Party & { overdue?: boolean }; last?: JobRecord; concerns?: Concern[] }
 type Version = { app: string; version: number; author: string; comment: string; rolled_back_to?: number; time?: string }
 type KeyVersion = Version & { value: string | null; zxid: string; deleted: number }
 type Config = Version & { values: Record<string, string>; etag?: string; may_write: boolean; may_add: boolean; may_delete: boolean }

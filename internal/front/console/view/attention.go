@@ -12,37 +12,59 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
+	"github.com/coord-kv/coord/internal/recipe/once"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/op"
 )
 
-// concern is a service, queue or lock that needs attention.
+// concern is one reason why a service, queue, job or lock needs attention.
 type concern struct {
-	Name  string  `json:"name"`
-	Kind  string  `json:"kind"` // empty, critical; failed, full; deadlock, wait
-	Count int64   `json:"count,omitempty"`
-	Since op.Time `json:"since,omitzero"`
+	Name   string  `json:"name"`
+	Kind   string  `json:"kind"` // see ../ui/attention.js; for locks, deadlock or wait
+	Count  int64   `json:"count,omitempty"`
+	Since  op.Time `json:"since,omitzero"`
+	Detail string  `json:"detail,omitempty"` // the id of an item, or the token or status of a run
 }
 
 const (
-	maxChecked = 10_000           // nodes of each recipe, because every screen asks for this view
-	longWait   = 10 * time.Minute // as in ../ui/screens/locks.js
+	maxChecked = 10_000          // nodes of each kind, because every screen asks for this view
+	maxJobs    = maxChecked / 4  // a job has up to four nodes
+	longWait   = 5 * time.Minute // an HTTP waiter asks anew after 10; as in ../ui/screens/locks.js
+	longTaken  = time.Hour       // as in ../ui/screens/queues.js
+	oldBacklog = time.Hour       // as there, and in the alert CoordQueueBacklog
 )
 
 // attention lists by screen what is wrong with applications, as far as the caller may read it.
+// The limit is for each kind of concern, so that none hides another.
 func (h history) attention(ctx context.Context, x handler.Request, q *Query) (any, error) {
-	down := slices.DeleteFunc(h.downServices(x), func(c concern) bool { return c.Since != 0 && int64(c.Since) <= q.Dismissed })
-	return map[string]page[concern]{
-		"services": cut(down, 0, q), "queues": cut(stuckQueues(ctx, x), 0, q), "locks": cut(stuckLocks(ctx, x), 0, q),
+	report := func(all []concern, complete bool) any {
+		rows := []concern{}
+		names, kinds := map[string]bool{}, map[string]int{}
+		for _, c := range all {
+			names[c.Name] = true
+			kinds[c.Kind]++
+			if kinds[c.Kind] <= q.Limit {
+				rows = append(rows, c)
+			}
+		}
+		return map[string]any{"rows": rows, "more": len(all) - len(rows), "total": len(names), "partial": !complete}
+	}
+
+	down, complete := h.downServices(x)
+	down = slices.DeleteFunc(down, func(c concern) bool { return c.Since != 0 && int64(c.Since) <= q.Dismissed })
+	return map[string]any{
+		"services": report(down, complete), "queues": report(stuckQueues(ctx, x)),
+		"jobs": report(stuckJobs(ctx, x)), "locks": report(stuckLocks(ctx, x)),
 	}, nil
 }
 
+func older(x handler.Request, t op.Time, age time.Duration) bool {
+	return t != 0 && x.Now().Sub(t.Std()) > age
+}
+
 // downServices lists the services without a usable instance, the latest loss first.
-func (h history) downServices(x handler.Request) (all []concern) {
-	list, _, err := someNames(x, discovery.Dir, &Query{}, maxChecked)
-	if err != nil {
-		return nil
-	}
+func (h history) downServices(x handler.Request) (all []concern, complete bool) {
+	list, complete := ownNames(x, discovery.Dir, maxChecked)
 	// The ACL of a service is gone with its node. A caller who passes both checks could list its name, or has a rule for it.
 	h.Observe(x.State(), x.Now())
 	gone := h.GoneServices(x.Now())
@@ -63,7 +85,7 @@ func (h history) downServices(x handler.Request) (all []concern) {
 			all = append(all, concern{Name: name, Kind: "critical", Count: n})
 		}
 	}
-	return all
+	return all, complete && left >= 0
 }
 
 // isLeftOver reports whether an empty directory is a container that nobody wants to keep. Those of coord's services are deleted at
@@ -95,27 +117,49 @@ func criticalOnly(x handler.Request, dir string, left *int) (n int64, only bool)
 	return n, true
 }
 
-// stuckQueues lists the queues with failed items, and those that are nearly full.
-func stuckQueues(ctx context.Context, x handler.Request) (all []concern) {
-	list, _, _ := someNames(x, queue.Dir, &Query{}, maxChecked)
-	left := int64(maxChecked)
+// stuckQueues lists long-taken items, failed items, old backlogs, and queues that are nearly full.
+func stuckQueues(ctx context.Context, x handler.Request) (all []concern, complete bool) {
+	list, complete := ownNames(x, queue.Dir, maxChecked)
+	left, claims := int64(maxChecked), maxChecked
 	for _, name := range list {
-		q, err := queue.New(x, name)
 		dir := op.Join(queue.Dir, name)
 		cost := 1 + childCount(x, dir)
-		if err != nil || cost > left { // a ZooKeeper client's queue has its items there, and must not hide the next ones
+		if cost > left { // a ZooKeeper client's queue has its items there, and must not hide the next ones
+			_, isOurs := x.State().Usage(dir + queuenode.Items)
+			complete = complete && !isOurs
 			continue
 		}
 		left -= cost
-		switch n, err := q.Lengths(ctx, op.ReadOptions{}); {
-		case err != nil:
-		case n.Failed > 0:
-			all = append(all, concern{Name: name, Kind: "failed", Count: n.Failed})
-		case n.Len > 0 && n.Len >= n.Items-n.Items/5, nearQuota(x, dir), nearQuota(x, dir+queuenode.Items):
-			all = append(all, concern{Name: name, Kind: "full", Count: n.Len})
+		q, err := readQueue(ctx, x, name, &claims)
+		if err != nil {
+			complete = complete && recipe.Unless(err, op.BadPath) == nil
+			continue
+		}
+
+		if q.hung > 0 {
+			all = append(all, concern{name, "taken", q.hung, q.ReceivedSince, q.taken[0].ID})
+		}
+		if q.Failed > 0 {
+			all = append(all, concern{Name: name, Kind: "failed", Count: q.Failed})
+		}
+		if older(x, q.Oldest, oldBacklog) {
+			all = append(all, concern{Name: name, Kind: "backlog", Count: q.Length - q.Received - q.Delayed, Since: q.Oldest})
+		}
+		if (q.Length > 0 && q.Length >= q.MaxItems-q.MaxItems/5) || nearQuota(x, dir) || nearQuota(x, dir+queuenode.Items) {
+			all = append(all, concern{Name: name, Kind: "full", Count: q.Length})
 		}
 	}
-	return all
+	return all, complete && claims >= 0
+}
+
+// stuckJobs lists overdue, unfinished and failed runs.
+func stuckJobs(ctx context.Context, x handler.Request) (all []concern, complete bool) {
+	list, complete := ownNames(x, once.Dir, maxJobs)
+	checked, err := describe(page[string]{Rows: list}, func(name string) (job, error) { return readJob(ctx, x, name) })
+	for _, j := range checked.Rows {
+		all = append(all, j.Concerns...)
+	}
+	return all, complete && err == nil
 }
 
 func nearQuota(x handler.Request, path string) bool {
@@ -124,21 +168,21 @@ func nearQuota(x handler.Request, path string) bool {
 }
 
 // stuckLocks looks for a deadlock and long waits among the five locks with the longest waits.
-func stuckLocks(ctx context.Context, x handler.Request) (all []concern) {
+func stuckLocks(ctx context.Context, x handler.Request) (all []concern, complete bool) {
 	if childCount(x, recipe.LocksDir) > maxChecked {
-		return nil
+		return nil, false
 	}
-	p, _ := longestWaits(ctx, x, &Query{Limit: 5})
+	p, err := longestWaits(ctx, x, &Query{Limit: 5})
 	for _, w := range p.Deadlock {
 		all = append(all, concern{Name: w.Lock, Kind: "deadlock"})
 	}
 	for _, l := range p.Rows {
 		listed := slices.ContainsFunc(all, func(c concern) bool { return c.Name == l.Name })
-		if w := l.Waiters.Rows; !listed && len(w) > 0 && x.Now().Sub(w[0].Since.Std()) > longWait {
+		if w := l.Waiters.Rows; !listed && len(w) > 0 && older(x, w[0].Since, longWait) {
 			all = append(all, concern{Name: l.Name, Kind: "wait"})
 		}
 	}
-	return all
+	return all, err == nil
 }
 
 // childCount is for limits of work, and ignores the caller's rights.

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/handler"
@@ -21,6 +22,10 @@ type counting struct {
 
 func (c *counting) State() *fsm.View { return c.state }
 
+func (c *counting) Auth() []op.Identity { return nil }
+
+func (c *counting) Now() time.Time { return time.UnixMilli(0) }
+
 func (c *counting) Names(dir, after string) (iter.Seq2[string, bool], error) {
 	return c.state.Names(dir, after, nil)
 }
@@ -34,11 +39,11 @@ func (c *counting) Read(_ context.Context, o op.Op, _ op.ReadOptions) (*op.Resul
 	return &res, nil
 }
 
-// TestStuckQueuesAreCheap: neither claims nor a foreign queue are read, and they hide no failed item.
+// TestStuckQueuesAreCheap: neither delays nor a foreign queue are read, and they hide nothing.
 func TestStuckQueuesAreCheap(t *testing.T) {
-	paths := []string{"/queues/jobs/failed/a"}
+	paths := []string{"/queues/jobs/failed/a", "/queues/jobs/items"}
 	for i := range maxChecked {
-		paths = append(paths, fmt.Sprint("/queues/curator/queue-", i), fmt.Sprint("/queues/jobs/claims/", i))
+		paths = append(paths, fmt.Sprint("/queues/curator/queue-", i), fmt.Sprint("/queues/jobs/claims/due-", i))
 	}
 	m := fsm.New()
 	for _, path := range paths {
@@ -47,7 +52,17 @@ func TestStuckQueuesAreCheap(t *testing.T) {
 		}
 	}
 	x := &counting{state: m.View()}
-	if got := stuckQueues(t.Context(), x); !slices.Equal(got, []concern{{Name: "jobs", Kind: "failed", Count: 1}}) || x.nodes > 10 {
-		t.Errorf("%d nodes were read, to find %+v", x.nodes, got)
+	got, complete := stuckQueues(t.Context(), x)
+	if !slices.Equal(got, []concern{{Name: "jobs", Kind: "failed", Count: 1}}) || !complete || x.nodes > 110 {
+		t.Errorf("%d nodes were read, to find %+v (complete: %t)", x.nodes, got, complete)
+	}
+
+	// Claims are read only up to the bound.
+	for i := range 2 * maxChecked {
+		m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.Create{Path: fmt.Sprint("/queues/jobs/claims/99-", i)}}}})
+	}
+	x = &counting{state: m.View()}
+	if _, complete := stuckQueues(t.Context(), x); complete || x.nodes > maxChecked+110 {
+		t.Errorf("%d nodes were read (complete: %t)", x.nodes, complete)
 	}
 }

@@ -37,7 +37,7 @@ func children(_ context.Context, x handler.Request, q *Query) (any, error) {
 	}{Rows: []child{}}
 	nodes, err := childrenFrom(x, q.Name, q.From, q.Limit+1)
 	if err != nil && slices.Contains(prefixDirs(x), q.Name) {
-		nodes, err = readableChildren(x, q.Name, q.From, q.Limit+1)
+		nodes, err = readableChildren(x, q.Name, q.From, q.Limit+1), nil
 	}
 	if len(nodes) > q.Limit {
 		out.Next = op.Base(nodes[q.Limit].Path)

@@ -2,7 +2,9 @@ package view
 
 import (
 	"context"
+	"math"
 	"slices"
+	"strings"
 
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/protocol/rulekey"
@@ -16,8 +18,11 @@ func rights(_ context.Context, x handler.Request, q *Query) (any, error) {
 	}
 	allowed, denied := handler.RightsAt(x.State(), q.Name, x.Auth())
 	a := x.State().Access()
+	_, exists := x.State().Usage(q.Name)
+	closed := func(perm op.Perm) bool { return exists && allowed&perm != 0 && !x.State().May(q.Name, x.Auth(), perm) }
 	return map[string]any{
 		"rules": a.HasRules(), "administrator": a.Administers(x.Auth()), "perms": allowed.String(), "denied_by_acl": denied.String(),
+		"children_denied": map[string]bool{"c": closed(op.Make), "d": closed(op.Remove)},
 	}, nil
 }
 
@@ -62,28 +67,49 @@ func prefixDirs(x handler.Request) (dirs []string) {
 	return slices.Compact(dirs)
 }
 
-// readableChildren returns up to n children of dir that the caller may read, beginning at a name.
-func readableChildren(x handler.Request, dir, from string, n int) (nodes []op.Node, err error) {
-	names, err := x.State().Names(dir, "", x.Auth())
-	if err != nil {
-		return nil, err
+// ownNames returns the readable ones among n children of dir, and whether there are no others. If
+// the rules hide dir, it looks only at the caller's places, so other teams' names don't count.
+func ownNames(x handler.Request, dir string, n int) (list []string, complete bool) {
+	spans := []place{{Path: dir + "/", Prefix: true}}
+	if !x.State().Access().Allows(dir, x.Auth(), op.Read) {
+		spans = slices.DeleteFunc(granted(x), func(p place) bool { return op.Parent(p.Path) != dir })
 	}
 
-	for name, readable := range names {
-		if len(nodes) == n {
-			break
+	for _, p := range spans {
+		start := p.Path[len(dir)+1:]
+		if start != "" && x.State().May(p.Path, x.Auth(), op.Read) {
+			list = append(list, start)
 		}
-		if readable && name >= from {
-			path := op.Join(dir, name)
-			stat := x.State().Read(&op.Exists{Path: path}, x.Auth()).Stat
-			nodes = append(nodes, op.Node{Path: path, Stat: *stat})
+		all, err := x.Names(dir, start)
+		if err != nil {
+			return nil, false
+		}
+		for name, readable := range all {
+			if n < 0 || !p.Prefix || !strings.HasPrefix(name, start) {
+				break
+			}
+			n--
+			if readable {
+				list = append(list, name)
+			}
 		}
 	}
-	return nodes, nil
+	return slices.Compact(slices.Sorted(slices.Values(list))), n >= 0
+}
+
+// readableChildren returns up to n children of dir that the caller may read, beginning at a name.
+func readableChildren(x handler.Request, dir, from string, n int) (nodes []op.Node) {
+	list, _ := ownNames(x, dir, math.MaxInt)
+	start, _ := slices.BinarySearch(list, from)
+	for _, name := range first(list[start:], n) {
+		path := op.Join(dir, name)
+		nodes = append(nodes, op.Node{Path: path, Stat: *x.State().Read(&op.Exists{Path: path}, x.Auth()).Stat})
+	}
+	return nodes
 }
 
 // readableRoots returns the tops of the subtrees that the caller may read, by path.
-func readableRoots(x handler.Request) (roots []string, err error) {
+func readableRoots(x handler.Request) (roots []string) {
 	readable := func(path string) bool { return x.State().May(path, x.Auth(), op.Read) }
 	if readable(op.Root) {
 		roots = append(roots, op.Root)
@@ -95,17 +121,12 @@ func readableRoots(x handler.Request) (roots []string, err error) {
 	}
 
 	for _, dir := range prefixDirs(x) {
-		names, err := x.State().Names(dir, "", x.Auth())
-		if err != nil {
-			return nil, err
-		}
-		for name, readable := range names {
-			if readable {
-				roots = append(roots, op.Join(dir, name))
-			}
+		list, _ := ownNames(x, dir, math.MaxInt)
+		for _, name := range list {
+			roots = append(roots, op.Join(dir, name))
 		}
 	}
 
 	slices.Sort(roots)
-	return slices.Compact(roots), nil
+	return slices.Compact(roots)
 }

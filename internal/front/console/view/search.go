@@ -3,12 +3,14 @@ package view
 import (
 	"context"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
+	"github.com/coord-kv/coord/internal/recipe/once"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/op"
 )
@@ -30,10 +32,10 @@ func search(_ context.Context, x handler.Request, q *Query) (any, error) {
 	hits := []link{}
 	for _, kind := range []struct{ screen, dir, label string }{
 		{"locks", recipe.LocksDir, "Lock"}, {"elections", recipe.ElectionsDir, "Election"}, {"services", discovery.Dir, "Service"},
-		{"queues", queue.Dir, "Queue"}, {"config", appconfig.Dir, "Configuration"},
+		{"queues", queue.Dir, "Queue"}, {"jobs", once.Dir, "Job"}, {"config", appconfig.Dir, "Configuration"},
 	} {
-		list, _, _ := someNames(x, kind.dir, q, maxSearched)
-		for _, name := range first(list, hitsOfKind) {
+		list, _ := ownNames(x, kind.dir, maxSearched)
+		for _, name := range first(slices.DeleteFunc(list, func(name string) bool { return !q.matches(name) }), hitsOfKind) {
 			hits = append(hits, link{kind.screen, name, kind.label})
 		}
 	}
@@ -71,11 +73,7 @@ func find(_ context.Context, x handler.Request, q *Query) (any, error) {
 		return strings.Contains(strings.ToLower(op.Base(path)), name) && strings.Contains(strings.ToLower(path), text) &&
 			x.State().May(path, x.Auth(), op.Read)
 	}
-	roots, err := readableRoots(x)
-	if err != nil {
-		return nil, err
-	}
-	for _, root := range roots {
+	for _, root := range readableRoots(x) {
 		at := position{Root: root}
 		if root == q.Name {
 			at.After = q.From

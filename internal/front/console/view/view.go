@@ -53,7 +53,8 @@ func All(past *vitals.Past) map[string]View {
 		"children": children, "events": h.events, "rights": rights, "places": places, "search": search, "find": find,
 		"locks": locks, "lock": showLock, "elections": elections, "election": election, "sessions": sessions, "session": session,
 		"services": h.services, "service": service, "queues": queues, "queue": queueItems, "configs": configs,
-		"application": application, "attention": h.attention, "ephemerals": ephemerals,
+		"application": application, "attention": h.attention, "ephemerals": ephemerals, "jobs": jobs,
+		"job": func(ctx context.Context, x handler.Request, q *Query) (any, error) { return readJob(ctx, x, q.Name) },
 	}
 }
 
@@ -80,7 +81,7 @@ func describe[T, Row any](p page[T], row func(T) (Row, error)) (page[Row], error
 		switch r, err := row(entry); {
 		case errors.Is(err, &op.Error{Code: op.Denied}):
 			out.Hidden++
-		case errors.Is(err, &op.Error{Code: op.BadPath}): // a node that the recipe hasn't made
+		case errors.Is(err, &op.Error{Code: op.BadPath}), errors.Is(err, &op.Error{Code: op.NoNode}): // not as the recipe has made it
 		case err != nil:
 			return out, err
 		default:

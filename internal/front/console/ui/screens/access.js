@@ -6,7 +6,7 @@ import { sentence } from '../format.js'
 import { escapePath, eventual, signedOut, useLive, view } from '../live.js'
 import { Copyable, Facts, Flag, Missing, PathForm, Section } from '../parts.js'
 import { inWords, permissions, Places } from '../places.js'
-import { go } from '../route.js'
+import { go, route } from '../route.js'
 import { authorization, send } from '../socket.js'
 import { Table } from '../table.js'
 
@@ -26,15 +26,23 @@ export function userName(all) {
 /** @param {{acl: Grant[]}} props */
 export const Grants = ({ acl }) => html`<dl class="facts">${acl.map(g => html`<div><dt class="m">${label(g)}</dt><dd>${inWords(g.perms) || 'Nothing'}</dd></div>`)}</dl>`
 
+/** The screen that has led here, or the first one. */
+let origin = route.value.screen === 'access' ? { screen: 'cluster', name: '' } : route.value
+route.listeners.add(to => to.screen !== 'access' && (origin = to))
+
 function SignIn() {
   const reason = signedOut.use()
   async function submit(/** @type {Event & {currentTarget: HTMLFormElement}} */ e) {
     e.preventDefault()
     const secret = e.currentTarget.secret.value.trim().replace(/^Bearer +/i, '')
     const header = secret.includes(':') ? 'Basic ' + btoa(String.fromCharCode(...new TextEncoder().encode(secret))) : 'Bearer ' + secret
-    const { problem } = await send({ url: '/v1/whoami', authorization: header })
+    const { data, problem } = await send({ url: '/v1/whoami', authorization: header })
     signedOut.set(problem?.detail ?? '')
-    if (!problem) authorization.set(header)
+    if (problem) return
+    authorization.set(header)
+
+    // A user who has asked about a path gets the answer here.
+    if (!route.value.name && isVerified(data.identities)) go(origin.screen, origin.name)
   }
   return html`<form class="box sign-in" onSubmit=${submit}>
     <label>Token of an account, or USER:PASSWORD<input class="input m" name="secret" type="password" autocomplete="current-password" required /></label>

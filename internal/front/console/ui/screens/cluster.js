@@ -36,8 +36,8 @@ function Quorum({ members, leader, without }) {
   </svg>`
 }
 
-/** @param {Live<Health> & {concerns: string}} props */
-export function Verdict({ data, problem, concerns }) {
+/** @param {Live<Health> & {concerns: string, unchecked: string}} props */
+export function Verdict({ data, problem, concerns, unchecked }) {
   const old = oldSince.use() > 0
   if (isRefusal(problem)) return html`<a class="verdict" href="#access">Sign in to see the cluster’s health</a>`
   if (!data) return html`<span class="verdict dim">${problem?.detail ?? 'Checking the cluster…'}</span>`
@@ -47,6 +47,7 @@ export function Verdict({ data, problem, concerns }) {
     <span class=${colour || 'dim'}><${Quorum} ...${data} /></span>
     <span class="cut">${unknown ? html`<b class="warn">Unknown:</b> was ${verdicts[data.status].toLowerCase()}`
       : concerns && !colour ? html`<b class="warn">Needs attention:</b> ${concerns}<span class="dim wide"> · the members are healthy</span>`
+      : unchecked && !colour ? html`<b>Not all ${unchecked} were checked</b><span class="dim wide"> · the members are healthy</span>`
       : html`<b class=${colour}>${verdicts[data.status]}:</b> ${data.meaning[0]}`}</span>
   </a>`
 }
@@ -172,12 +173,13 @@ function Standby({ of: s }) {
 export function Cluster({ health, attention }) {
   /** @type {Live<Status>} */
   const { data: status, problem } = useLive('/ui/views/cluster')
-  const locks = useLive(status && view('locks', { limit: 5 })).data
+  const locks = useLive(attention.locks && view('locks', { limit: 5 })).data
   useCommands(
     { title: 'Show what is wrong', url: '/v1/cluster/health', coord: coord.status(), go: 'report, _, err := coord.Ask(ctx, client, spec.ShowHealth, &spec.HealthWait{})' },
     { title: 'Show the members as JSON', url: '/v1/cluster', coord: coord.statusAsJSON(), go: 'status, _, err := coord.Ask(ctx, client, spec.ShowCluster, &spec.None{})' },
   )
-  if (!status) return html`<div class="pane"><${Head}>Cluster<//><${Missing} problem=${problem} /></div>`
+  const applications = html`${locks && html`<${LockFindings} page=${locks} />`}<${ApplicationFindings} attention=${attention} />`
+  if (!status) return html`<div class="pane"><${Head}>Cluster<//>${applications}<${Missing} problem=${problem} /></div>`
   status.members.sort((a, b) => (a.name < b.name ? -1 : 1)) // as in the verdict
   rememberConsoles(status.members)
   const voters = status.members.filter(m => !m.learner).length
@@ -191,8 +193,7 @@ export function Cluster({ health, attention }) {
   return html`<div class="pane">
     <${Head}>Cluster<//>
     ${findings.map(f => f.severity !== 'note' && html`<${HealthFinding} of=${f} />`)}
-    ${locks && html`<${LockFindings} page=${locks} />`}
-    <${ApplicationFindings} attention=${attention} />
+    ${applications}
     ${status.standby && html`<${Standby} of=${status.standby} />`}
     <${Section} title="Members">
       ${plural(voters, 'voter')}, ${Math.floor(voters / 2) + 1} needed. Round trips are from ${status.name}.

@@ -5,6 +5,7 @@ import { ask } from '../dialogs.js'
 import { count, date, duration } from '../format.js'
 import { clock, useLive, view } from '../live.js'
 import { Action, Flag, Missing, Name, Section } from '../parts.js'
+import { useMayChange } from '../rights.js'
 import { DetailsHead, ListScreen } from '../table.js'
 import { History, Holder, WaitQueue } from './contest.js'
 
@@ -44,6 +45,7 @@ function Details({ name = '' }) {
   const [offset, setOffset] = useState(0)
   /** @type {Live<Contest>} */
   const { data: election, problem } = useLive(view('election', { name, offset }))
+  const [mayTransfer, readOnly] = useMayChange('/elections', name, 'cd')
   const next = election?.waiters.rows[0]
   useCommands(
     { title: 'Show this election', url: urlOf(name), coord: coord.showElection(name), go: golang`info, err := election.Inspect(ctx, client, ${name})` },
@@ -58,12 +60,12 @@ function Details({ name = '' }) {
     done: (answer) => answer?.forced ? 'The transfer was forced: the old leader may still be working' : 'The leader was asked to stop',
   })
   return html`
-    <${DetailsHead} name=${name} />
+    <${DetailsHead} name=${name}>${next && readOnly}<//>
     ${leader ? html`<${Holder} party=${leader} label="Leader" token="Term">${election.value && html`<code>${election.value}</code>`}<//>` : html`<p class="dim">There is no leader.</p>`}
     <${Section} title="Timeline">A gap is time without a leader<//>
     <${Timeline} election=${election} />
     <${WaitQueue} title="Candidates" page=${election.waiters} onMove=${setOffset}
-      action=${(/** @type {Party} */ p) => html`<${Action} onClick=${() => confirm(p.owner)}>Make leader…<//>`} />
+      action=${(/** @type {Party} */ p) => mayTransfer && html`<${Action} onClick=${() => confirm(p.owner)}>Make leader…<//>`} />
     <${History} title="Earlier terms" history=${election.history} />`
 }
 
@@ -76,8 +78,9 @@ const list = {
     { title: 'Candidates', width: 88, class: 'num', cell: e => count(e.waiters.total) },
     { title: 'Recent terms', width: '42%', class: 'optional', cell: e => html`<${Timeline} election=${e} />` },
   ],
-  empty: { title: 'There is no election', command: coord.exampleElection() },
+  empty: { title: 'There is no election in /elections', command: coord.exampleElection() },
   Details,
+  note: () => html`Elections with a path outside /elections aren’t listed. To see one, run <code>${coord.showElection('PATH')}</code>`,
 }
 
 export function Elections() {

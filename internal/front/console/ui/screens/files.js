@@ -89,7 +89,7 @@ export function upload(path = '') {
   })
 }
 
-export function Files({ path = '' }) {
+export function Files({ path = '', mayUpload = false }) {
   const [{ busy, problem, large }, setState] = useState(/** @type {{busy?: boolean, problem?: Problem, large?: boolean}} */ ({}))
   useCommands({ title: 'Download the subtree', url: exportURL(path, 'yaml'), coord: coord.export(path) })
   async function get(format = '') {
@@ -99,7 +99,7 @@ export function Files({ path = '' }) {
   return html`
     <div class="tools" role="group" aria-label="The subtree as a file">
       ${['YAML', 'JSON'].map(f => html`<button class="btn" aria-label="Download as ${f}" disabled=${busy} onClick=${() => get(f.toLowerCase())}>↓ ${f}</button>`)}
-      <${Action} onClick=${() => upload(path)}>Upload…<//>
+      ${mayUpload && html`<${Action} onClick=${() => upload(path)}>Upload…<//>`}
     </div>
     <div role="alert">${problem && html`<${Failure} problem=${problem} />`}
       ${large && html`<p class="note warn">The file is larger than 1 MiB, so the console can’t upload it. To apply it, use <code>coord import</code>.</p>`}</div>`

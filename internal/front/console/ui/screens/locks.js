@@ -5,11 +5,12 @@ import { ask } from '../dialogs.js'
 import { count, date } from '../format.js'
 import { clock, useLive, view } from '../live.js'
 import { Action, Age, Finding, Flag, Missing, Name } from '../parts.js'
+import { useMayChange } from '../rights.js'
 import { href } from '../route.js'
 import { DetailsHead, ListScreen } from '../table.js'
 import { History, Holder, WaitQueue } from './contest.js'
 
-const longWait = 10 * 60_000
+const longWait = 5 * 60_000 // as in view/attention.go
 const urlOf = (name = '') => '/v1/locks/' + encodeURIComponent(name)
 const waitsLong = (/** @type {Contest} */ lock) => clock.value - Date.parse(lock.waiters.rows[0]?.since) > longWait
 const tokenOf = (/** @type {Contest} */ lock) => lock.holders.rows[0]?.token ?? lock.delayed?.token ?? lock.kept_after
@@ -47,6 +48,7 @@ function Details({ name = '' }) {
   const [offset, setOffset] = useState(0)
   /** @type {Live<Contest>} */
   const { data: lock, problem } = useLive(view('lock', { name, offset }))
+  const [mayBreak, readOnly] = useMayChange('/locks', name, 'd')
   const token = lock && tokenOf(lock)
   useCommands(
     { title: 'Show this lock', url: urlOf(name), coord: coord.showLock(name), go: golang`info, err := lock.Inspect(ctx, client, ${name})` },
@@ -55,11 +57,11 @@ function Details({ name = '' }) {
   if (!lock) return html`<${Missing} problem=${problem} />`
   const { rows: holders, total } = lock.holders
   return html`
-    <${DetailsHead} name=${name}>${token && total < 2 && html`<${Break} name=${name} token=${token} />`}<//>
+    <${DetailsHead} name=${name}>${token && readOnly}${mayBreak && token && total < 2 && html`<${Break} name=${name} token=${token} />`}<//>
     ${lock.slots ? html`<p class="dim">A semaphore: ${count(total)} of ${count(lock.slots)} slots are taken.</p>` : total > 1 && (lock.mode === 'exclusive'
       ? html`<p><${Flag} kind="warn">${count(total)} clients hold this exclusive lock, because their naming schemes differ.<//></p>`
       : html`<p class="dim">Shared by ${count(total)} readers.</p>`)}
-    ${holders.map(p => html`<${Holder} party=${p} label="Held by" token="Token">${total > 1 && html`<${Break} name=${name} token=${p.token} />`}<//>`)}
+    ${holders.map(p => html`<${Holder} party=${p} label="Held by" token="Token">${mayBreak && total > 1 && html`<${Break} name=${name} token=${p.token} />`}<//>`)}
     ${lock.delayed ? html`<p>The session of <bdi>${lock.delayed.owner}</bdi> was lost. Its lock delay lasts until ${date(lock.delayed.until)}.</p>`
       : !total && html`<p class="dim">${token ? `The minimum hold of token ${token} isn’t over.` : 'The lock is free.'}</p>`}
     <${WaitQueue} title="Wait queue" page=${lock.waiters} onMove=${setOffset} />
@@ -85,8 +87,9 @@ const list = {
     { title: 'Waiting', width: 68, class: 'num', cell: l => count(l.waiters.total) },
     { title: 'Longest wait', width: 116, class: 'num', cell: l => html`<${Flag} kind=${waitsLong(l) && 'warn'}>${age(l.waiters)}<//>` },
   ],
-  empty: { title: 'Nobody holds or waits for a lock', command: coord.exampleLock() },
+  empty: { title: 'Nobody holds or waits for a lock in /locks', command: coord.exampleLock() },
   Details, Findings: LockFindings,
+  note: () => html`Locks with a path outside /locks aren’t listed. To see one, run <code>${coord.showLock('PATH')}</code>`,
 }
 
 export function Locks() {

@@ -7,7 +7,8 @@ import { ask, Head } from '../dialogs.js'
 import { count, date, plural, size } from '../format.js'
 import { eventual, nodeURL, useLive, view } from '../live.js'
 import { Action, Age, Choice, Facts, Flag, Missing, Section, SessionLink } from '../parts.js'
-import { places, Places, waysFrom } from '../places.js'
+import { places, Places, towards, waysFrom } from '../places.js'
+import { ReadOnly, useRights } from '../rights.js'
 import { go, href } from '../route.js'
 import { send } from '../socket.js'
 import { Grants } from './access.js'
@@ -71,8 +72,11 @@ async function remove(app, node) {
   })
 }
 
-/** @param {{node: TreeNode, app: string, onEdit: () => void}} props */
-function Viewer({ node, app, onEdit }) {
+/**
+ * A node's data in a format of the user's choice, with further tools beside that choice.
+ * @param {{node: TreeNode, children?: Content}} props
+ */
+export function Viewer({ node, children }) {
   const { path, stat } = node
   const tokens = useMemo(() => tokensOf(node.data ?? ''), [node.data])
   const formats = node.data_base64 ? ['Hex'] : tokens ? ['JSON', 'YAML', 'Text', 'Hex'] : ['Text', 'Hex']
@@ -87,14 +91,34 @@ function Viewer({ node, app, onEdit }) {
     <div class="tools">
       ${stat.data_length > 0 && html`<${Choice} label="Show the data as" options=${formats} value=${format} onChange=${choose} />
         <button class="btn quiet" onClick=${() => saveFile(path, '', bytesOf(node))}>Download</button>`}
-      <div class="line right">
-        <${Action} id="edit" onClick=${onEdit}>Edit<//>
-        ${!stat.ephemeral_owner && html`<${Action} onClick=${() => create(app, path, true)}>New child…<//>`}
-        ${path !== '/' && html`<${Action} kind="danger" onClick=${() => remove(app, node)}>Delete…<//>`}
-      </div>
+      ${children}
     </div>
     ${stat.data_length ? html`<${Code} label="Data" text=${text} />` : html`<p class="box empty dim">This node has no data.</p>`}`
 }
+
+/** Returns which changes the user may make at a path. A nearer rule may allow one below it. */
+function useChanges(path = '') {
+  const [own, parent] = [useRights(path), useRights(path.replace(/\/[^/]*$/, '') || '/')]
+  const below = places.use().rows.some(p => towards(path, p.path) && /[cwd]/.test(p.perms))
+  return {
+    known: own.known,
+    edit: own.may('w'),
+    create: own.may('c') && parent.aclLets('c'),
+    addChild: own.mayBelow('c') || below,
+    delete: path !== '/' && own.may('d') && parent.aclLets('d'),
+    upload: own.may('w') || own.mayBelow('c') || below,
+  }
+}
+
+/** @typedef {ReturnType<typeof useChanges>} Changes */
+
+/** @param {{node: TreeNode, app: string, may: Changes, onEdit: () => void}} props */
+const Actions = ({ node, app, may, onEdit }) => html`<div class="line right">
+  ${may.edit && html`<${Action} id="edit" onClick=${onEdit}>Edit<//>`}
+  ${may.addChild && !node.stat.ephemeral_owner && html`<${Action} onClick=${() => create(app, node.path, true)}>New child…<//>`}
+  ${may.delete && html`<${Action} kind="danger" onClick=${() => remove(app, node)}>Delete…<//>`}
+  ${may.known && !may.upload && !may.delete && html`<${ReadOnly} path=${node.path} />`}
+</div>`
 
 function Quota({ path = '' }) {
   /** @type {Live<{state?: string, nodes: number, bytes: number, quota: Record<string, number>}>} */
@@ -113,8 +137,8 @@ function Quota({ path = '' }) {
   return html`<${Section} title="Quota" /><${Facts} of=${facts} />`
 }
 
-/** @param {{node: TreeNode}} props */
-function About({ node: { path, stat } }) {
+/** @param {{node: TreeNode, may: Changes}} props */
+function About({ node: { path, stat }, may }) {
   const acl = useLive(eventual(nodeURL(path)) + '&acl').data?.acl
   const facts = {
     Version: count(stat.version), Size: size(stat.data_length), Children: count(stat.num_children), Kind: stat.kind, TTL: stat.ttl,
@@ -125,22 +149,25 @@ function About({ node: { path, stat } }) {
   return html`<div>
     <${Section} title="Stat"><a href=${href('events', path)}>Watch events</a><//><${Facts} of=${facts} />
     <${Quota} path=${path} />
-    ${!stat.ephemeral_owner && html`<${Section} title="Subtree as a file" /><${Files} path=${path} />`}
+    ${!stat.ephemeral_owner && html`<${Section} title="Subtree as a file" /><${Files} path=${path} mayUpload=${may.upload} />`}
     <${Section} title="ACL"><a href=${href('access', path)}>Check my rights</a><//>${acl && html`<${Grants} acl=${acl} />`}
   </div>`
 }
 
 /**
  * Stands in for a node that is missing, or that the user may not read.
- * @param {{path: string, app?: string, problem?: Problem}} props
+ * @param {{path: string, app?: string, may: Changes, problem?: Problem}} props
  */
-function Absent({ path, app, problem }) {
+function Absent({ path, app, may, problem }) {
   places.use()
   if (problem?.status === 403 && waysFrom(path).length) return html`<p class="dim">You may not read this node, but you have rights below it.</p><${Places} />`
   return html`
     <${Missing} problem=${problem} />
     ${problem?.status === 403 && html`<${Places} />`}
-    ${problem?.status === 404 && html`<div class="tools"><${Action} onClick=${() => create(app, path)}>Create…<//><${Action} onClick=${() => upload(path)}>Upload…<//></div>
+    ${problem?.status === 404 && html`<div class="tools">
+        ${may.create ? html`<${Action} onClick=${() => create(app, path)}>Create…<//><${Action} onClick=${() => upload(path)}>Upload…<//>`
+          : may.known && html`<${ReadOnly} path=${path} />`}
+      </div>
       <${History} path=${path} />`}`
 }
 
@@ -148,6 +175,7 @@ export function NodePane({ path = '' }) {
   /** @type {Live<TreeNode>} */
   const { data: node, problem } = useLive(eventual(nodeURL(path)))
   const app = useApplication(path)
+  const may = useChanges(path)
   const versioned = !!app && !!node && isValue(app, node)
   const [editing, setEditing] = useState(drafts.has(path))
   useCommands(
@@ -165,10 +193,11 @@ export function NodePane({ path = '' }) {
   return html`<div class="pane">
     <${Head}><span class="path">${crumbs}</span><//>
     ${versioned && html`<p class="dim belongs">A value of the <a href=${href('config', app)}>configuration of <bdi>${app}</bdi></a>. Each change makes a version.</p>`}
-    ${!node && html`<${Absent} path=${path} app=${app} problem=${problem} />`}
+    ${!node && html`<${Absent} path=${path} app=${app} may=${may} problem=${problem} />`}
     ${app === undefined ? null
       : editing ? html`<${Editor} path=${path} node=${node} app=${app} onClose=${closeEditor} />`
-      : node && html`<div class="node"><div><${Viewer} node=${node} app=${app} onEdit=${() => setEditing(true)} />
-        ${!node.stat.ephemeral_owner && html`<${History} path=${path} node=${node} />`}</div><${About} node=${node} /></div>`}
+      : node && html`<div class="node"><div>
+        <${Viewer} node=${node}><${Actions} node=${node} app=${app} may=${may} onEdit=${() => setEditing(true)} /><//>
+        ${!node.stat.ephemeral_owner && html`<${History} path=${path} node=${node} />`}</div><${About} node=${node} may=${may} /></div>`}
   </div>`
 }

@@ -5,6 +5,7 @@ import { ask } from '../dialogs.js'
 import { count, date, duration, milliseconds, plural } from '../format.js'
 import { eventual, useLive, view } from '../live.js'
 import { Action, Age, Facts, Missing, Name, Section } from '../parts.js'
+import { useRights } from '../rights.js'
 import { go, href } from '../route.js'
 import { DetailsHead, ListScreen, Pager } from '../table.js'
 
@@ -15,6 +16,7 @@ function Details({ name: id = '' }) {
   const { data: session, problem } = useLive(view('session', { name: id, offset }))
   // Only this route has the time left. It needs a leader, and lists all nodes of the session.
   const left = useLive(session && session.ephemerals <= 50 && eventual(url)).data?.time_left
+  const { known, administer } = useRights('/')
   const end = {
     title: 'End this session', method: 'DELETE', url, coord: coord.endSession(id),
     go: golang`_, _, err := coord.Ask(ctx, client, spec.OfSessions.Close, &spec.SessionName{ID: ${id}})`,
@@ -31,7 +33,9 @@ function Details({ name: id = '' }) {
     'Expires without a keep-alive in': left ? duration(milliseconds(left)) : '–', Metadata: session.metadata,
   }
   return html`
-    <${DetailsHead} name=${session.name || id}><${Action} kind="danger" onClick=${confirm}>End…<//><//>
+    <${DetailsHead} name=${session.name || id}>
+      ${administer ? html`<${Action} kind="danger" onClick=${confirm}>End…<//>` : known && html`<span class="note">Only an administrator may end it</span>`}
+    <//>
     <${Facts} of=${facts} />
     <${Section} title="What ends with it" />
     ${!session.ephemerals && html`<p class="dim">It holds nothing.</p>`}

@@ -1,0 +1,287 @@
+package browser
+
+import (
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/coord-kv/coord/api"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/coordtest"
+	cluster "github.com/coord-kv/coord/internal/cluster/member"
+	"github.com/coord-kv/coord/op"
+)
+
+// withBackend receives the member that coordtest has started.
+type withBackend struct {
+	*testing.T
+	backend *cluster.Member
+}
+
+func (w *withBackend) Administer(m *cluster.Member) coord.Option {
+	w.backend = m
+	return coord.WithToken("")
+}
+
+// startLate starts a member whose front end's clock is ahead, so that everything looks that old.
+// Everybody may create the first accounts.
+func startLate(t *testing.T, ahead time.Duration) *member {
+	w := &withBackend{T: t}
+	coordtest.Start(w, 1)
+	s, err := api.New(api.Config{
+		Backend: w.backend, Name: "n1", Version: "test", Logger: slog.New(slog.DiscardHandler), Development: true,
+		Now: func() time.Time { return time.Now().Add(ahead) },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	served := make(chan error)
+	go func() { served <- s.Serve(t.Context(), ln) }()
+	t.Cleanup(func() { <-served })
+	return &member{t: t, url: "http://" + ln.Addr().String()}
+}
+
+// addTeam closes the cluster. The account shop may write to its recipes, and guest may read them.
+func (m *member) addTeam() (tokens map[string]string) {
+	tokens = map[string]string{}
+	for _, name := range []string{"ops", "shop", "guest"} {
+		m.do("PUT", "/accounts/"+name, "")
+		tokens[name] = field(m.do("PUT", "/accounts/"+name+"/tokens/a", ""), "token")
+	}
+	m.do("PUT", "/rules/", `{"acl":[{"scheme":"user","id":"ops","perms":"cdrwa"}]}`)
+
+	m.token = tokens["ops"]
+	for _, dir := range []string{"queues", "once", "locks", "elections"} {
+		m.do("PUT", "/rules/"+dir+"/shop-?prefix",
+			`{"acl":[{"scheme":"user","id":"shop","perms":"cdrw"},{"scheme":"user","id":"guest","perms":"r"}]}`)
+	}
+	return tokens
+}
+
+// signIn follows the first screen's link, and returns to that screen.
+func (p *page) signIn(token string) {
+	p.t.Helper()
+	p.click(".finding a", "Sign in")
+	p.fill("[type=password]", token)
+	p.click("button", "Sign in")
+	p.see("h2", "Members")
+}
+
+// inspectBoth inspects the screen at both widths.
+func (p *page) inspectBoth(name string) {
+	p.t.Helper()
+	p.resize(400, 1500)
+	p.inspect(name + "-400")
+	p.resize(1440, 900)
+	p.inspect(name)
+}
+
+func (m *member) runJob(name, status string) {
+	session := m.session("web-1:411")
+	m.do("POST", "/once/"+name+"?every=24h&owner=web-1:411", "", session...)
+	m.do("POST", "/once/"+name+"/end?status="+strings.ReplaceAll(status, " ", "+"), "", session...)
+}
+
+// TestHungWork: a team finds and ends a hung item and a hung job, beginning at the first screen.
+func TestHungWork(t *testing.T) {
+	t.Parallel()
+	m := startLate(t, 3*time.Hour+12*time.Minute)
+	tokens := m.addTeam()
+	m.do("POST", "/once/other-backup?every=1ms&ttl=1h", "")
+	m.token = tokens["shop"]
+
+	m.failItem("shop-mail", `{"order":1}`)
+	hung := field(m.do("POST", "/queues/shop-mail/items", `{"order":2,"to":"ann@example.com"}`), "id")
+	m.do("POST", "/queues/shop-mail/receive", "", m.session("web-2:20343")...)
+	m.do("POST", "/queues/shop-mail/items", `{"order":3}`)
+	m.do("POST", "/once/shop-backup?every=1ms&owner=web-2:30739", "", m.session("web-2:30739")...)
+	m.runJob("shop-invoices", "exit code 1")
+	m.runJob("shop-audit", "<b>3 errors</b>")
+	m.set("/once/shop-report/last", "oops")
+
+	p := m.open("")
+	p.signIn(tokens["shop"])
+	p.see(".verdict", "Needs attention: 3 jobs, 1 queue")
+	for entry, command := range map[string]string{
+		"shop-backup is overdue":                            "coord rm --if-match",
+		"shop-invoices failed 3 h 1":                        "coord get /once/shop-invoices/last",
+		"shop-report can’t start":                           "coord rm /once/shop-report/last",
+		"shop-mail has an item that was taken 3 h":          "coord queues fail shop-mail " + hung,
+		"shop-mail has 1 failed item":                       "coord queues failed shop-mail",
+		"shop-mail has 1 waiting item; the oldest was push": "coord queues show shop-mail",
+	} {
+		p.until(element(".concerns li", entry) + "?.textContent.includes(" + quote(command) + ")")
+	}
+	p.gone("main", "other-backup")
+	p.gone("main", "shop-audit")
+	p.inspectBoth("hung")
+
+	p.click(".concerns a", "shop-mail")
+	p.see("[aria-label=Taken] li", "Taken byweb-2:20343for3 h")
+	p.see("button", "Fail…")
+	p.inspectBoth("hung-queue")
+	p.click("button", "Fail…")
+	p.inspectBoth("hung-fail")
+	p.confirm("Fail the item")
+	p.see("[aria-label=Failed]", "ann@example.com")
+	p.gone("[aria-label=Taken]", "")
+
+	p.visit("cluster")
+	p.click(".concerns a", "shop-backup")
+	p.see(".holder", "web-2:30739")
+	p.see("tr:last-child", "<b>3 errors</b>")
+	p.see("tr", "shop-reportDamaged")
+	p.see("button", "Stop…")
+	p.inspectBoth("jobs")
+
+	// A confirmation doesn't apply to a run that began after the dialog.
+	p.click("button", "Stop…")
+	m.do("DELETE", "/nodes/once/shop-backup/run", "")
+	m.do("POST", "/once/shop-backup?every=24h&owner=web-3:77&ttl=1h", "")
+	p.see(".holder", "web-3:77")
+	p.fill("dialog input", "shop-backup")
+	p.click("button", "Stop the run")
+	p.see("dialog .finding", "This run has ended already")
+	p.inspectBoth("jobs-stop")
+	p.confirm("Cancel")
+	m.wantData("/once/shop-backup/run", "web-3:77")
+
+	p.click("button", "Stop…")
+	p.fill("dialog input", "shop-backup")
+	p.confirm("Stop the run")
+	p.see("tr", "shop-backupUnfinished")
+
+	p.fill("[type=search]", "INVO")
+	p.see("tbody tr:only-child", "exit code 1")
+	p.fill("#search", "shop-rep")
+	p.click("[role=option]", "Job")
+	p.see(".details", "Delete that record")
+	p.inspectBoth("jobs-damaged")
+}
+
+// TestRetryAll: it reaches the items that aren't shown, and stops at a full queue.
+func TestRetryAll(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	m.do("PUT", "/queues/mail?max_items=30", "")
+	m.createMany(0, 230, `"path":"/queues/mail/failed/99-%010d","data":"hello"`)
+
+	p := m.open("queues/mail")
+	p.click("button", "Retry all…")
+	p.click("dialog button", "Retry all")
+	p.see("dialog .finding", "30 items retried; the others remain failed. The queue is full")
+	p.inspectBoth("retry-all")
+	p.confirm("Cancel")
+
+	m.do("PUT", "/queues/mail?max_items=1000", "")
+	m.createMany(230, 10, `"path":"/queues/mail/failed/99-%010d","data":"hello"`)
+	p.see(".section", "The first 50 of 210")
+	p.click("button", "Retry all…")
+	p.announces("210 items retried", func() { p.confirm("Retry all") })
+	p.gone("[aria-label=Failed]", "")
+}
+
+func TestItemData(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	large := "<b>large</b>" + strings.Repeat("0123456789\n", 50_000) + "end"
+	m.failItem("mail", `{"text":"`+strings.Repeat("long ", 40)+`","to":"ann"}`)
+	m.do("POST", "/queues/mail/items", large)
+	m.do("POST", "/queues/mail/items", "\xff\x00")
+
+	p := m.open("queues/mail")
+	p.click("[aria-label=Failed] button", "long")
+	p.see("dialog .code", `"to": "ann"`)
+	p.inspectBoth("item")
+	p.confirm("Close")
+
+	p.click("li button", "not text")
+	p.see("dialog .code", "000000  ff 00")
+	p.confirm("Close")
+
+	p.click("li button", "<b>large</b>")
+	p.see("dialog .code", "<b>large</b>")
+	eval[bool](p, `HTMLAnchorElement.prototype.click = () => {}; URL.createObjectURL = b => b.text().then(t => window.saved = t); true`)
+	p.click("dialog button", "Download")
+	p.until(fmt.Sprint("saved.endsWith('end') && saved.length === ", len(large)))
+}
+
+// TestActionsNeedRights: no screen offers an action that the member would refuse.
+func TestActionsNeedRights(t *testing.T) {
+	t.Parallel()
+	m := startLate(t, 0)
+	tokens := m.addTeam()
+	m.failItem("shop-mail", "failed")
+	m.do("POST", "/queues/shop-mail/items", "taken")
+	m.do("POST", "/queues/shop-mail/receive?ttl=1h", "")
+	m.do("POST", "/queues/shop-mail/items", "waiting")
+	m.do("POST", "/once/shop-backup?every=1h&ttl=1h", "")
+	m.queueUp("locks", "shop-import", "a", "b")
+	m.queueUp("elections", "shop-cron", "a", "b")
+	m.do("PUT", "/nodes/queues/shop-closed?acl=user:shop:r&acl=user:guest:r", "")
+	for _, name := range []string{"shop", "guest"} {
+		(&member{t: t, url: m.url, token: tokens[name]}).session(name)
+	}
+
+	actions := map[string]string{
+		"queues/shop-mail":       "Push… Fail… Retry all… Retry… Drop… Cancel…",
+		"jobs/shop-backup":       "Stop…",
+		"locks/shop-import":      "Break…",
+		"elections/shop-cron":    "Make leader…",
+		"tree//queues/shop-mail": "New child… Delete… Upload…",
+		"tree//queues/shop-new":  "Create… Upload…",
+	}
+	const offered = `[...document.querySelectorAll('main .btn')].map(e => e.textContent).filter(t => t.endsWith('…')).join(' ')`
+	for _, name := range []string{"shop", "guest"} {
+		p := m.open("")
+		p.signIn(tokens[name])
+		for screen, want := range actions {
+			p.visit(screen)
+			p.see(".details h2, h1 b", op.Base("/"+screen))
+			if name == "guest" {
+				p.see("a", "You may only read")
+				p.gone("#edit", "")
+				p.screenshot("read-only-" + strings.Split(screen, "/")[0])
+				want = ""
+			}
+			p.until(offered + " === " + quote(want))
+		}
+
+		p.visit("queues/shop-closed")
+		p.see(".details a", "You may only read")
+		p.visit("sessions")
+		p.see(".details", "Only an administrator may end it")
+		p.gone("button", "End…")
+		p.inspectBoth("read-only-session")
+	}
+}
+
+// TestLimitsAreNamed: a screen says what it leaves out.
+func TestLimitsAreNamed(t *testing.T) {
+	t.Parallel()
+	m := startLate(t, 6*time.Minute)
+	m.createMany(0, 2600, `"path":"/once/job-%05d"`)
+
+	p := m.open("")
+	p.see(".finding", "Not all jobs were checked")
+	p.see(".verdict", "Not all jobs were checked")
+	p.inspectBoth("unchecked")
+
+	p.visit("elections")
+	p.see(".note", "outside /elections aren’t listed")
+	p.visit("locks")
+	p.see(".note", "outside /locks aren’t listed")
+	p.inspectBoth("no-locks")
+
+	m.queueUp("locks", "nightly", "a", "b")
+	p.see(".finding", "A long wait for a lock")
+	p.see("nav [href='#locks'] .warn", "1")
+}
