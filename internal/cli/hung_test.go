@@ -13,13 +13,17 @@ import (
 )
 
 // asTeam closes the cluster, and lets the commands use the account shop, which has only the rights
-// of the guide to teams. It returns the headers of a lease of that account, named "night job".
-func (d *drill) asTeam(t *testing.T) []string {
+// of the guide to teams, less those that further rules take. It returns the headers of a lease of
+// that account, named "night job".
+func (d *drill) asTeam(t *testing.T, rules ...string) []string {
 	token := strings.TrimSpace(d.must("coord accounts add shop"))
 	d.must("coord accounts add ops")
 	d.must("coord rules set / ops=admin")
 	d.must("coord rules set /once/shop- --prefix shop=write")
 	d.must("coord rules set /queues/shop- --prefix shop=write")
+	for _, rule := range rules {
+		d.must("coord rules set " + rule)
+	}
 	t.Setenv("COORD_USER", "")
 	t.Setenv("COORD_PASSWORD", "")
 	t.Setenv("COORD_TOKEN", token)
@@ -120,6 +124,17 @@ if its job hangs: coord queues fail shop-mail 99-0000000000`)
 			d.shell("coord queues retry shop-mail --all")
 		}
 		d.shows(d.shell("coord queues pop shop-mail --try"), "damaged")
+	})
+}
+
+// TestHiddenItemsHaveNoAge: a caller that may not read the items learns nothing about them.
+func TestHiddenItemsHaveNoAge(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		d.must("coord queues push shop-mail x")
+		d.asTeam(t, "/queues/shop-mail/items ops=write")
+
+		d.shows(d.shell("coord queues ls -o json"), `"queue":"shop-mail"`)
+		d.lacks("coord queues ls -o json", "oldest")
 	})
 }
 
