@@ -242,8 +242,8 @@ groups:
       - alert: CoordLockWaitLong
         expr: >- # over HTTP, a waiter asks anew after 10 minutes, and its time begins again at 0
           max without (instance) (max_over_time(coord_lock_oldest_waiter_seconds[11m])) > 530
-          and max without (instance) (coord_lock_oldest_waiter_seconds) > 0
-        for: 6m
+          and max without (instance) (max_over_time(coord_lock_oldest_waiter_seconds[2m])) > 45
+        for: 9m
         labels: {severity: warning}
         annotations:
           summary: "Somebody has waited at least {{ $value | humanizeDuration }} for a lock."

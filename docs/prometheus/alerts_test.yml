@@ -245,7 +245,7 @@ tests:
               summary: "One heartbeat in a hundred arrives less than a second before its session would expire."
               runbook: coord manual runbooks CoordHeartbeatSlackLow
               runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordheartbeatslacklow
-  - name: a client waits for a lock for a quarter of an hour
+  - name: a client waits for a lock for twenty minutes
     interval: 1m
     input_series:
       - {series: 'coord_lock_oldest_waiter_seconds{job="coord", instance="n1"}', values: "0+60x30"}
@@ -265,8 +265,8 @@ tests:
     input_series:
       - {series: 'coord_lock_oldest_waiter_seconds{job="coord", instance="n1"}', values: "1+60x9 1+60x9 1+60x9 1+60x4 0x10"}
     alert_rule_test:
-      - {eval_time: 14m, alertname: CoordLockWaitLong, exp_alerts: []}
-      - eval_time: 15m
+      - {eval_time: 17m, alertname: CoordLockWaitLong, exp_alerts: []}
+      - eval_time: 18m
         alertname: CoordLockWaitLong
         exp_alerts:
           - exp_labels: {severity: warning, job: coord}
@@ -282,7 +282,23 @@ tests:
               summary: "Somebody has waited at least 9m 1s for a lock."
               runbook: coord manual runbooks CoordLockWaitLong
               runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordlockwaitlong
-      - {eval_time: 35m, alertname: CoordLockWaitLong, exp_alerts: []}
+      - {eval_time: 37m, alertname: CoordLockWaitLong, exp_alerts: []}
+  - name: the alert for a long wait has no gaps, also if a scrape sees no waiter
+    interval: 15s
+    input_series:
+      - {series: 'coord_lock_oldest_waiter_seconds{job="stays", instance="n1"}', values: "0+15x160"}
+      - {series: 'coord_lock_oldest_waiter_seconds{job="asks anew", instance="n1"}', values: "0+15x39 0+15x39 0+15x39 0+15x40"}
+    promql_expr_test:
+      - expr: sum(sum_over_time(ALERTS{alertname="CoordLockWaitLong", alertstate="firing"}[19m30s:1m]))
+        eval_time: 40m
+        exp_samples: [{value: 40}]
+  - name: long waits end in time, and other locks have short waits
+    interval: 15s
+    input_series:
+      - {series: 'coord_lock_oldest_waiter_seconds{job="9m", instance="n1"}', values: "0+15x36 0.05x120"}
+      - {series: 'coord_lock_oldest_waiter_seconds{job="15m", instance="n1"}', values: "0+15x60 30x120"}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertname="CoordLockWaitLong", alertstate="firing"}[35m])', eval_time: 35m, exp_samples: []}
   - name: waits for locks end in time
     interval: 1m
     input_series:

@@ -203,9 +203,9 @@ var alertDrills = []struct {
 		d.check(json.Unmarshal(d.nodes[0].request("POST", "/v1/locks/nightly?ttl=1h&owner=cron-1", "").Body.Bytes(), &lock))
 		d.runbooks = strings.ReplaceAll(d.runbooks, "--token TOKEN", "--token "+lock.Token)
 		d.queue("nightly", 1)
-		d.pass(17, nil)
+		d.pass(20, nil)
 		d.fires()
-		d.resolves(1)
+		d.resolves(3)
 	}},
 	{"QueueBacklog QueueItemsFailed", 1, nil, func(d *scrapedDrill) {
 		var item struct{ ID, Token string }
