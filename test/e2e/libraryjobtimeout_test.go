@@ -2,7 +2,7 @@ package e2e
 
 import "fmt"
 
-// The limit leaves a slow event loop the time to begin the job.
+// The limit leaves a slow machine the time for the steps that must precede it.
 var timeLimited = named{"job_timeout": 2.5}
 
 const overdueReason = "not finished within 2.5s"

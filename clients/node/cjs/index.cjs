@@ -253,7 +253,12 @@ var Held = class {
   // why the last renewal has failed
   overdue = "";
   // the reason of the failure, if a job's time limit has signalled it
-  #lost = false;
+  /** @type {GrantLostError | undefined} */
+  #lost;
+  #stop = /* @__PURE__ */ __name(() => {
+  }, "#stop");
+  /** Resolves at a loss or an interruption, but not at a job's time limit. @type {Promise<void>} */
+  stopped = new Promise((resolve2) => this.#stop = resolve2);
   #controller = new AbortController();
   #deadline = Infinity;
   /** @type {NodeJS.Timeout | undefined} */
@@ -284,10 +289,6 @@ var Held = class {
     if (now() >= this.#deadline) this.#expire();
     return !this.#lost;
   }
-  async signalled() {
-    const { signal } = this;
-    if (!signal.aborted) await new Promise((resolve2) => signal.addEventListener("abort", resolve2));
-  }
   /** @param {number} deadline */
   extend(deadline) {
     if (!this.valid) return;
@@ -297,7 +298,7 @@ var Held = class {
     this.#timer = setTimeout(() => this.#expire(), Math.max(deadline - now(), 0));
   }
   /**
-   * Signals a job at its time limit. The grant stays valid, so no other worker gets the item.
+   * Signals a job at its time limit. The grant stays valid until its function has ended.
    * @param {number} ms @param {(message: string) => void} warn
    */
   startLimit(ms, warn2) {
@@ -321,32 +322,36 @@ var Held = class {
     return url(this.response.ack.replace("?", "/fail?"), { reason });
   }
   interrupt() {
-    if (this.signal.aborted) return;
-    this.attempted = false;
-    this.#abort("closed", "its function was told to stop");
+    if (!this.signal.aborted) this.attempted = false;
+    this.#abort(this.#error("closed", "its function was told to stop"));
   }
   /** Returns the signal's reason. @param {string} code @param {string} detail */
   lose(code, detail) {
-    this.#lost = true;
+    this.#lost ??= this.#error(code, detail);
     clearTimeout(this.#timer);
-    this.#abort(code, detail);
+    this.#abort(this.#lost);
     return this.#controller.signal.reason;
   }
   /** Copies the signal's reason, which the cause may itself refer to. @param {unknown} cause */
   lossWith(cause) {
-    const { reason } = this.signal;
-    if (cause === reason) return reason;
+    const signalled = this.signal.reason;
+    const reason = this.overdue && this.#lost || signalled;
+    if (cause === signalled) return reason;
     const { code, message, hint } = reason;
     const loss = new GrantLostError(code, message.replace(`${code}: `, ""), hint);
     return Object.assign(loss, { cause });
   }
   /** @param {string} code @param {string} detail */
-  #abort(code, detail) {
-    if (this.#controller.signal.aborted) return;
-    this.endLimit();
+  #error(code, detail) {
     const hint = "Stop the work that needs it, and acquire it again.";
     detail = `lost ${this.what}: ${detail.replace(`${code}: `, "")}`;
-    this.#controller.abort(new GrantLostError(code, detail, hint));
+    return new GrantLostError(code, detail, hint);
+  }
+  /** The signal keeps its first reason. @param {GrantLostError} reason */
+  #abort(reason) {
+    this.endLimit();
+    this.#controller.abort(reason);
+    this.#stop();
   }
   #expire() {
     this.expired ||= !this.#lost;
@@ -1453,9 +1458,7 @@ var Holder = class extends Scope {
   drain() {
     const block = this.#block;
     if (!block || !this.drainMs) return this.cancel();
-    const { held, ended } = block;
-    const lost = held.signalled().then(() => held.overdue ? ended : void 0);
-    const over = Promise.race([ended, lost]);
+    const over = Promise.race([block.ended, block.held.stopped]);
     return within(this.drainMs, over).then(() => this.cancel());
   }
   cancel() {
@@ -1592,7 +1595,7 @@ async function keepRegistered(holder, first) {
     try {
       const held = first ?? await holder.acquire();
       if (!first) holder.warn(`registered ${holder.what} again`);
-      await holder.run(held, () => held.signalled());
+      await holder.run(held, () => held.stopped);
     } catch (error) {
       first = void 0;
       await holder.leave();

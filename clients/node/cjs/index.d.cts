@@ -118,8 +118,9 @@ export class Client {
        */
       drainMs?: number;
       /**
-       * How long a job may run before it is signalled; no limit by default. It keeps its item
-       * until it has ended, and then its attempt fails, even if it returns.
+       * How long a job may run before it is signalled; no limit by default. When its function
+       * has ended, its attempt fails, even if it returns, and the item passes on. So it must
+       * wait for the end of its child processes and worker threads.
        */
       jobTimeoutMs?: number;
       /** Stops this worker. The signal of a grant does so without a drain. */

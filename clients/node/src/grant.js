@@ -15,7 +15,11 @@ export class Held {
   expired = false; // the clock has ended it, and not a response
   trouble = ""; // why the last renewal has failed
   overdue = ""; // the reason of the failure, if a job's time limit has signalled it
-  #lost = false;
+  /** @type {GrantLostError | undefined} */
+  #lost;
+  #stop = () => {};
+  /** Resolves at a loss or an interruption, but not at a job's time limit. @type {Promise<void>} */
+  stopped = new Promise((resolve) => (this.#stop = resolve));
   #controller = new AbortController();
   #deadline = Infinity;
   /** @type {NodeJS.Timeout | undefined} */
@@ -52,11 +56,6 @@ export class Held {
     return !this.#lost;
   }
 
-  async signalled() {
-    const { signal } = this;
-    if (!signal.aborted) await new Promise((resolve) => signal.addEventListener("abort", resolve));
-  }
-
   /** @param {number} deadline */
   extend(deadline) {
     if (!this.valid) return;
@@ -67,7 +66,7 @@ export class Held {
   }
 
   /**
-   * Signals a job at its time limit. The grant stays valid, so no other worker gets the item.
+   * Signals a job at its time limit. The grant stays valid until its function has ended.
    * @param {number} ms @param {(message: string) => void} warn
    */
   startLimit(ms, warn) {
@@ -94,23 +93,23 @@ export class Held {
   }
 
   interrupt() {
-    if (this.signal.aborted) return;
-    this.attempted = false;
-    this.#abort("closed", "its function was told to stop");
+    if (!this.signal.aborted) this.attempted = false;
+    this.#abort(this.#error("closed", "its function was told to stop"));
   }
 
   /** Returns the signal's reason. @param {string} code @param {string} detail */
   lose(code, detail) {
-    this.#lost = true;
+    this.#lost ??= this.#error(code, detail);
     clearTimeout(this.#timer);
-    this.#abort(code, detail);
+    this.#abort(this.#lost);
     return this.#controller.signal.reason;
   }
 
   /** Copies the signal's reason, which the cause may itself refer to. @param {unknown} cause */
   lossWith(cause) {
-    const { reason } = this.signal;
-    if (cause === reason) return reason;
+    const signalled = this.signal.reason;
+    const reason = (this.overdue && this.#lost) || signalled; // a loss outranks a time limit
+    if (cause === signalled) return reason;
 
     const { code, message, hint } = reason;
     const loss = new GrantLostError(code, message.replace(`${code}: `, ""), hint);
@@ -118,12 +117,17 @@ export class Held {
   }
 
   /** @param {string} code @param {string} detail */
-  #abort(code, detail) {
-    if (this.#controller.signal.aborted) return;
-    this.endLimit();
+  #error(code, detail) {
     const hint = "Stop the work that needs it, and acquire it again.";
     detail = `lost ${this.what}: ${detail.replace(`${code}: `, "")}`;
-    this.#controller.abort(new GrantLostError(code, detail, hint));
+    return new GrantLostError(code, detail, hint);
+  }
+
+  /** The signal keeps its first reason. @param {GrantLostError} reason */
+  #abort(reason) {
+    this.endLimit();
+    this.#controller.abort(reason);
+    this.#stop();
   }
 
   #expire() {

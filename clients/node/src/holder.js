@@ -260,10 +260,7 @@ export class Holder extends Scope {
     const block = this.#block;
     if (!block || !this.drainMs) return this.cancel();
 
-    // An overdue job still has its item, which would pass on while it runs.
-    const { held, ended } = block;
-    const lost = held.signalled().then(() => (held.overdue ? ended : undefined));
-    const over = Promise.race([ended, lost]);
+    const over = Promise.race([block.ended, block.held.stopped]);
     return within(this.drainMs, over).then(() => this.cancel());
   }
 

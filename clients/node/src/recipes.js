@@ -146,7 +146,7 @@ export async function keepRegistered(holder, first) {
     try {
       const held = first ?? (await holder.acquire());
       if (!first) holder.warn(`registered ${holder.what} again`);
-      await holder.run(held, () => held.signalled());
+      await holder.run(held, () => held.stopped);
     } catch (error) {
       first = undefined;
       await holder.leave();

@@ -1,4 +1,4 @@
-import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
+import { deepEqual, equal, match, ok, rejects, throws } from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { SILENCE, block, fake, sleep, time, timers } from "./fake.js";
@@ -109,6 +109,38 @@ for (const [drainMs, jobMs, route, at] of [
     equal(timers.size, 0);
   });
 }
+
+for (const lostAt of [3000, 6000]) {
+  test(`a loss at ${lostAt} ms ends the drain of an overdue job, and is logged`, async () => {
+    const warnings = [];
+    const refusal = { code: "not_holder", outcome: "decided" };
+    const respond = (route) => (time >= lostAt && /renew|fail/.test(route) ? refusal : null);
+    const { client } = fake(respond, { onWarning: (text) => warnings.push(text) });
+    const job = (item) => sleep(20_000).then(item.check);
+    const working = client.work("a", job, { drainMs: 60_000, jobTimeoutMs: 2000 });
+    await sleep(4000);
+    await client.close();
+    equal(time, Math.max(lostAt, 4000) + 3000);
+
+    await working;
+    equal(warnings.length, 3, warnings.join("\n"));
+    match(warnings[2], /may be delivered again: not_holder: lost item 1/);
+  });
+}
+
+test("an overdue job that was stopped gets no second drain", async () => {
+  const { client } = fake();
+  const stop = new AbortController();
+  const options = { drainMs: 5000, jobTimeoutMs: 1000, signal: stop.signal };
+  const working = client.work("a", () => sleep(60_000), options).catch(nothing);
+  await sleep(2000);
+  stop.abort();
+  await sleep(6000);
+  await client.close();
+
+  equal(time, 11_000);
+  await working;
+});
 
 test("a job that blocks the event loop finds its time limit in check", async (t) => {
   const { client } = fake((route) => void (route.includes("/ack") && client.close()));

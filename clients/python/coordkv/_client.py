@@ -299,12 +299,11 @@ class Client(Closing):
         """Calls `job` for each item until the client is closed. An exception fails the attempt.
 
         At a close, a running job gets `drain` seconds to finish before it is told to stop.
-        After `job_timeout` seconds, a job is told to stop too. It keeps its item until it has
-        ended, and then its attempt fails.
+        After `job_timeout` seconds, a job is told to stop too. When its function has ended, its
+        attempt fails and the item passes on. So it must wait for its threads and child processes.
         """
         _check_seconds("drain", drain, 0)
-        if job_timeout is not None:
-            _check_seconds("job_timeout", job_timeout, 0.001)
+        check_job_timeout(job_timeout)
 
         request = Request("POST", f"/v1/queues/{escape_name(queue)}/receive", wait=ITEM_WAIT)
         holder = self._holder(Item, f"queue {queue}", request, drain)
@@ -414,6 +413,11 @@ def _condition(etag: str) -> dict[str, str]:
 def _duration(name: str, value: float) -> str | None:
     _check_seconds(name, value, 0)
     return f"{max(round(1000 * value), 1)}ms" if value else None
+
+
+def check_job_timeout(seconds: float | None) -> None:
+    if seconds is not None:
+        _check_seconds("job_timeout", seconds, 0.001)
 
 
 def _check_seconds(name: str, value: float, least: float) -> None:

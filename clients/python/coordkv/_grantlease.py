@@ -106,12 +106,9 @@ class GrantLease(Lease):
         return self.parting is not None and self.parting is self.result
 
     def time_to_stop(self) -> float:
-        """Returns the seconds until the grant may pass on, although its block still runs.
-
-        An overdue job keeps its item, but gets no more time than after a loss.
-        """
+        """Returns the seconds until the grant may pass on, although its block still runs."""
         grace = self.transport.grace if self.transport.root.cancelled.is_set() else math.inf
-        lost = self.held and (self.held._loss.overdue or not self.held._loss.renewable())
+        lost = self.held and not self.held._loss.renewable()
         return min(grace, (1 - VALID) * self.ttl if lost else math.inf)
 
     def _renew(self, held: Held, patience: float) -> float:

@@ -171,7 +171,7 @@ def work(holder: Holder[Item], job: Callable[[Item], None], limit: float | None)
         while True:
             item = holder.acquire()
             try:
-                with _time_limit(holder.lease, item, limit):
+                with time_limit(item, limit):
                     result = _run(holder, job, item)
                 holder.report(item, result)
             except CoordError as error:
@@ -190,14 +190,17 @@ def work(holder: Holder[Item], job: Callable[[Item], None], limit: float | None)
 
 
 @contextmanager
-def _time_limit(lease: GrantLease, item: Item, limit: float | None) -> Iterator[None]:
-    """Signals the job at its limit. The lease is still renewed, so no other worker gets the item.
+def time_limit(item: Item, limit: float | None) -> Iterator[None]:
+    """Signals the job at its limit. The lease is still renewed until its function has ended.
 
     The lease's thread can't keep this time, because an outage blocks it for seconds.
     """
     if limit is None:
         yield
         return
+
+    lease = item._scope
+    assert isinstance(lease, GrantLease)
 
     def time_out() -> None:
         reason = f"not finished within {limit:.10g}s"

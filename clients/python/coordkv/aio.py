@@ -28,6 +28,7 @@ from ._config import OnChange
 from ._errors import CoordError
 from ._grant import Grant, Held, Item, Run
 from ._process import PerProcess
+from ._recipes import time_limit
 from ._scope import RELEASE_WAIT, Closing, Scope
 from ._values import Event, Instance, Json, Leader, Node
 
@@ -252,11 +253,18 @@ class Client(_Closing):
     ) -> None:
         """Calls `job` for each item. `close` lets it drain, but a cancellation stops it at once.
 
-        After `job_timeout` seconds, a job is cancelled. Its attempt fails when it has ended.
+        After `job_timeout` seconds, a job is cancelled. When its function has ended, its attempt
+        fails and the item passes on. So use coordkv.aio.to_thread, and wait for child processes.
         """
-        await self._run(
-            lambda c, body: c.work(queue, body, drain=drain, job_timeout=job_timeout), job
-        )
+        _check_function(job)
+        _client.check_job_timeout(job_timeout)
+
+        # The blocking client's limit would include the wait for a busy loop.
+        async def limited(item: Item) -> None:
+            with time_limit(item, job_timeout):
+                await call_to_its_end(job, item)
+
+        await self._run(lambda c, body: c.work(queue, body, drain=drain), limited)
 
     async def request(
         self,

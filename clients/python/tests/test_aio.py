@@ -12,6 +12,7 @@ from contextlib import suppress
 from unittest import mock
 
 import coordkv
+from coordkv._bridge import Block
 from coordkv._errors import unreachable
 from coordkv._process import PerProcess
 
@@ -296,6 +297,84 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
         self.assertEqual(seen, [(True, [], {1})])
         self.assertIn("within%2060s", self.requests("/item/ack/fail")[0].target)
         timer.return_value.cancel.assert_called_once()
+
+    async def test_overdue_job_is_cancelled_again_only_after_a_loss_or_close(self):
+        async def job(item):
+            items.append(item)
+            _, time_out = timer.call_args.args
+            time_out()
+            with suppress(asyncio.CancelledError):
+                await self.wait_and_clean_up()
+
+            try:
+                cleaned_up.set()
+                await asyncio.Future()
+            finally:
+                ended.set()
+
+        self.patch(mock.patch.multiple("coordkv._bridge", CLEANUP=1e-9, CANCEL_EVERY=0))
+        timer = self.patch(mock.patch("threading.Timer"))
+        for closes in [False, True]:
+            items, cleaned_up, ended = [], asyncio.Event(), asyncio.Event()
+            self.held_in_cleanup = None
+            with self.assertLogs("coordkv"):
+                async with coordkv.aio.Client("a", grace=60) as client:
+                    worker = asyncio.create_task(client.work("q", job, job_timeout=60))
+                    await cleaned_up.wait()
+                    self.assertTrue(self.held_in_cleanup, "the cleanup was cancelled")
+
+                    if not closes:
+                        self.failures["/v1/queues"] = itertools.repeat(unreachable("down"))
+                        items[0]._loss.deadline = 0
+                        await ended.wait()
+                await worker
+            self.assertTrue(ended.is_set())
+            self.failures.clear()
+
+    async def test_time_limit_begins_when_the_job_is_called(self):
+        def enter(block):
+            timers.append(timer.call_count)
+            real_enter(block)
+
+        async def job(_):
+            timers.append(timer.call_count)
+
+        timers, real_enter = [], Block.__enter__
+        timer = self.patch(mock.patch("threading.Timer"))
+        self.patch(mock.patch.object(Block, "__enter__", enter))
+        self.failures["/item/ack"] = iter([SystemExit()])  # ends the worker
+        with self.assertRaises(SystemExit):
+            await self.aio.work("q", job, job_timeout=60)
+        self.assertEqual(timers, [0, 1])
+
+    async def test_finished_job_is_acknowledged_when_its_thread_outlasts_the_time_limit(self):
+        def step(item):
+            loop.call_soon_threadsafe(self.working.set)
+            item.lost.wait()  # until the job has returned
+            asyncio.run_coroutine_threadsafe(asyncio.sleep(0), loop).result()
+            _, time_out = timer.call_args.args
+            time_out()
+            early.extend(self.requests("/item"))
+
+        async def job(item):
+            threads.append(asyncio.create_task(coordkv.aio.to_thread(step, item)))
+            await self.working.wait()
+
+        loop, threads, early = asyncio.get_running_loop(), [], []
+        timer = self.patch(mock.patch("threading.Timer"))
+        self.failures["/item/ack"] = iter([SystemExit()])  # ends the worker
+        with self.assertRaises(SystemExit):
+            await self.aio.work("q", job, job_timeout=60)
+
+        await asyncio.gather(*threads)
+        self.assertEqual((early, self.requests("/item")[0].target), ([], "/item/ack?token=1"))
+
+    async def test_wrong_arguments_of_work_are_refused_before_any_request(self):
+        with self.assertRaisesRegex(ValueError, "job_timeout"):
+            await self.aio.work("q", print, job_timeout=0)
+        with self.assertRaisesRegex(TypeError, "must be a function"):
+            await self.aio.work("q", None, job_timeout=1)
+        self.assertEqual(self.sent, [])
 
     async def test_cancelled_to_thread_skips_a_waiting_function_and_logs_a_failed_one(self):
         def fail():
