@@ -109,12 +109,13 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
         self.assertEqual([r.target for r in self.requests("/item")], ["/item/ack?token=1"])
 
     async def test_cancelled_call_waits_for_the_result_of_its_finished_job(self):
-        def cancel_and_fail():
-            for _ in range(3):  # asyncio.run cancels again what a gather has left
-                loop.call_soon_threadsafe(worker.cancel)
-                yield unreachable("down")
+        def cancel_and_fail(_):
+            loop.call_soon_threadsafe(worker.cancel)
+            return unreachable("down")
 
-        loop, self.failures["/item/ack"] = asyncio.get_running_loop(), cancel_and_fail()
+        # asyncio.run cancels again what a gather has left. Two threads can't share a generator.
+        self.failures["/item/ack"] = map(cancel_and_fail, range(3))
+        loop = asyncio.get_running_loop()
         self.patch(mock.patch("coordkv._bridge.RELEASE_WAIT", 0))
         worker = asyncio.create_task(self.aio.work("q", mock.AsyncMock()))
         await asyncio.wait([worker])
