@@ -1,10 +1,10 @@
 package queue
 
 import (
-	"cmp"
 	"context"
 	"iter"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/coord-kv/coord/op"
@@ -50,22 +50,15 @@ func (q *Queue) Info(ctx context.Context, o op.ReadOptions) (Info, error) {
 		return x, err
 	}
 
-	// The delays of pushes sort last. They can be many, so they aren't read.
-	nodes := x.Claimed
-	x.Claimed = 0
-	for n, err := range q.children(ctx, op.Children{Path: q.claims()}, op.ReadOptions{Level: op.Eventual, MinZxid: x.Zxid}) {
-		if err != nil {
-			return Info{}, err
-		}
-		if delaysPush(&n) {
-			break
-		}
-		if n.Stat.Kind != op.TTL {
-			x.Claimed++
-			x.Taken = min(cmp.Or(x.Taken, n.Stat.Ctime), n.Stat.Ctime)
-		}
+	taken, err := q.Taken(ctx, new(math.MaxInt), op.ReadOptions{Level: op.Eventual, MinZxid: x.Zxid})
+	if err != nil {
+		return Info{}, err
 	}
-	x.Delayed = max(0, min(nodes, x.Len)-x.Claimed) // the delay of an item that was received early remains
+	x.Delayed = max(0, min(x.Claimed, x.Len)-int64(len(taken))) // the delay of an item that was received early remains
+	x.Claimed = int64(len(taken))
+	if len(taken) > 0 {
+		x.Taken = taken[0].Claimed
+	}
 	return x, nil
 }
 
@@ -184,14 +177,11 @@ func (q *Queue) Claimant(ctx context.Context, id string, claim op.Zxid, o op.Rea
 	return res.Stat.EphemeralOwner, nil
 }
 
-// childrenAtOnce bounds what is read in vain if a caller stops early.
-const childrenAtOnce = 500
-
 // children yields the children that r selects, with their stats. A directory that doesn't exist has none.
 func (q *Queue) children(ctx context.Context, r op.Children, o op.ReadOptions) iter.Seq2[op.Node, error] {
 	return func(yield func(op.Node, error) bool) {
-		r.WithStat, r.Limit = true, childrenAtOnce
-		for {
+		// The pages grow, so that little is read in vain if the caller stops early.
+		for r.WithStat, r.Limit = true, 32; ; r.Limit = min(2*r.Limit, 512) {
 			res, err := q.conn.Read(ctx, new(r), o)
 			if is(err, op.NoNode) {
 				return

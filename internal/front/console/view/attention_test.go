@@ -57,12 +57,12 @@ func TestStuckQueuesAreCheap(t *testing.T) {
 		t.Errorf("%d nodes were read, to find %+v (complete: %t)", x.nodes, got, complete)
 	}
 
-	// Claims are read only up to the bound.
+	// Claims are read only up to the bound, and the end of that page.
 	for i := range 2 * maxChecked {
 		m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.Create{Path: fmt.Sprint("/queues/jobs/claims/99-", i)}}}})
 	}
 	x = &counting{state: m.View()}
-	if _, complete := stuckQueues(t.Context(), x); complete || x.nodes > maxChecked+110 {
+	if _, complete := stuckQueues(t.Context(), x); complete || x.nodes > maxChecked*11/10 {
 		t.Errorf("%d nodes were read (complete: %t)", x.nodes, complete)
 	}
 }
