@@ -115,7 +115,7 @@ if its job hangs: coord queues fail shop-mail 99-0000000000`)
 		d.shows(d.shell("coord queues cancel shop-mail "+got.ID), "if its job hangs: coord queues fail shop-mail 99-0000000000")
 
 		d.shows(d.shell("coord queues fail shop-mail "+got.ID), "99-0000000000 is among the failed items; night job was told to stop")
-		d.shows(d.shell("coord queues failed shop-mail"), `99-0000000000 0 2000-… 1 2000-…set aside by …"damaged"`)
+		d.shows(d.shell("coord queues failed shop-mail"), `99-0000000000 0 2000-… 1 2000-…taken from night job by …"damaged"`)
 
 		// The old worker can't end the item, also after it is back in the queue.
 		for range 2 {

@@ -73,6 +73,8 @@ var commandSynonyms = map[string][]string{
 	"rm":       {"del", "deleteall", "unset"},
 	"get":      {"read", "cat", "kv"},
 	"ls":       {"children", "kv"},
+	"fail":     {"stop", "kill", "abort"},
+	"once":     {"jobs", "cron"},
 	"export":   {"cp", "copy", "mv"},
 	"import":   {"cp", "copy", "mv"},
 	"create":   {"mk", "mkdir", "touch", "add"},

@@ -206,7 +206,13 @@ func cancelItem(ctx context.Context, _ Request, q *queue.Queue, in *spec.FailedN
 }
 
 func setItemAside(ctx context.Context, x Request, q *queue.Queue, in *spec.Aside) (*spec.ItemAside, error) {
-	id, session, err := q.ForceAside(ctx, in.Item, "set aside by "+in.By)
+	id, session, err := q.ForceAside(ctx, in.Item, func(consumer op.SessionID) string {
+		if consumer == 0 {
+			return "set aside by " + in.By
+		}
+		// That worker may stay stuck, and nothing else records which one it is.
+		return "taken from " + cmp.Or(ConsumerName(x, consumer), consumer.String()) + " by " + in.By
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -29,18 +29,20 @@ func (q *Queue) Cancel(ctx context.Context, id string) error {
 
 // ForceAside moves an item to the failed ones, even if a consumer has it. That ends the claim, so
 // the consumer is told and can't acknowledge the item. ForceAside returns the ID of the failed
-// item, and the consumer's session or 0.
+// item, and the consumer's session or 0. reason gets that session too.
 //
 // The error is no_node if there is no such item, or quota_exceeded if there are too many failed
 // items.
-func (q *Queue) ForceAside(ctx context.Context, id, reason string) (failedID string, consumer op.SessionID, err error) {
+func (q *Queue) ForceAside(
+	ctx context.Context, id string, reason func(consumer op.SessionID) string,
+) (failedID string, consumer op.SessionID, err error) {
 	// All of it is one transaction, whose results have the response: see package attempt.
 	res, err := attempt.Do(ctx, q.conn, func() ([]op.Op, error) {
 		r, err := q.planRemoval(ctx, id)
 		if err != nil {
 			return nil, err
 		}
-		add, err := q.planFailed(ctx, id, r, shorten(reason))
+		add, err := q.planFailed(ctx, id, r, shorten(reason(r.consumer)))
 		return append(append([]op.Op{&op.Exists{Path: q.claim(id)}}, r.ops...), add...), err
 	})
 	if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.QuotaExceeded && e.Path == q.failed() {
