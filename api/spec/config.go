@@ -84,7 +84,7 @@ func (c *ConfigChange) Check(fault func(name, reason string)) {
 // ConfigRollback has the parameters of RollBackConfig.
 type ConfigRollback struct {
 	AppName
-	Version int64    `json:"version" in:"body" min:"1" doc:"the version whose values to restore (default: the one before the last change, which may be a direct write)"`
+	Version int64    `json:"version" in:"body" min:"1" doc:"the version whose values to restore (default: undo the direct writes since the newest version, or else that version's own change)"`
 	Keys    []string `json:"keys" in:"body" doc:"restore only these keys (default: all)"`
 	ConfigAuthor
 }
@@ -157,6 +157,9 @@ type ConfigDiff struct {
 	To      int64       `json:"to"`
 	Changes []KeyChange `json:"changes"`
 	Direct  bool        `json:"direct,omitempty" doc:"the second values are the current ones, which a direct write has changed since version to"`
+
+	DirectKeys    []string `json:"direct_keys,omitempty" doc:"keys that were written directly before version to, and not by its author"`
+	DirectUnnamed bool     `json:"direct_unnamed,omitempty" doc:"version to may have such keys, but doesn't name them"`
 }
 
 // KeyChange has the values of a key in two versions.

@@ -169,7 +169,6 @@ func TestConfigRunBadChange(t *testing.T) {
 		direct  = "set /config/shop/limit bad"
 		check   = `--check=test "$LIMIT" = good || { touch seen; exit 3; }; true`
 		program = `test "$LIMIT" = good || exit 7; touch began; until [ -e seen ]; do sleep 0.02; done`
-		advice  = " was applied\nto roll back, run coord config rollback shop 1\n"
 	)
 	for name, c := range map[string]struct {
 		change string
@@ -177,11 +176,11 @@ func TestConfigRunBadChange(t *testing.T) {
 		code   int
 		want   string
 	}{
-		"checked":          {version, []string{check}, 0, "version 2 of shop can't be used, so version 1 stays in use"},
-		"checked, direct":  {direct, []string{check}, 0, "a direct write to shop can't be used"},
-		"in no template":   {version, []string{"--template=tmpl:out", check}, 0, "the check of the new out failed"},
-		"no check":         {version, nil, 7, "sh failed with exit code 7, right after version 2 of shop" + advice},
-		"no check, direct": {direct, nil, 7, "right after a direct write to shop" + advice},
+		"checked":            {version, []string{check}, 0, "version 2 of shop can't be used, so version 1 stays in use"},
+		"checked, direct":    {direct, []string{check}, 0, "a direct write to shop can't be used"},
+		"no check":           {version, nil, 7, "sh failed with exit code 7, right after version 2 of shop was applied"},
+		"no check, direct":   {direct, nil, 7, "right after a direct write to shop was applied"},
+		"template unchanged": {version, []string{"--template=tmpl:out", check}, 7, "version 2 of shop: restarting sh"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("COORD_ENDPOINTS", startMember(t))
@@ -201,6 +200,56 @@ func TestConfigRunBadChange(t *testing.T) {
 
 			if r := <-done; r.code != c.code || !strings.Contains(r.err, c.want) {
 				t.Errorf("exit code %d, %s; want %d and %q", r.code, r.err, c.code, c.want)
+			}
+		})
+	}
+}
+
+// TestConfigRunRollbackAdvice: the proposed rollback reaches the same cluster, keeps an earlier direct
+// write, and works only once. If no version has the last good value, none is proposed.
+func TestConfigRunRollbackAdvice(t *testing.T) {
+	testenv.NeedProcesses(t)
+	const program = `test "$LIMIT" != bad || exit 7; touch began; exec sleep 600`
+	for name, c := range map[string]struct {
+		hotFix, change string
+		advises        bool
+	}{
+		"version":      {"db", "config set shop limit=bad", true},
+		"direct write": {"db", "set /config/shop/limit bad", true},
+		"overwritten":  {"limit", "config set shop limit=bad", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			endpoint := startMember(t)
+			t.Chdir(t.TempDir())
+			run := func(line string, more ...string) result {
+				return execute(t.Context(), "", append(strings.Fields(line+" --endpoints "+endpoint), more...)...)
+			}
+			run("config set shop limit=good db=old")
+			run("set /config/shop/" + c.hotFix + " fixed")
+
+			done := make(chan result)
+			go func() { done <- run("config run shop --settle=0 --spread=0", "--", "sh", "-c", program) }()
+			exec.Command("sh", "-c", "until [ -e began ]; do sleep 0.02; done").Run()
+			run(c.change)
+			said := (<-done).err
+			_, advice, advises := strings.Cut(said, "to roll back, run coord ")
+			advice, _, _ = strings.Cut(advice, "\n")
+			if advises != c.advises || !strings.Contains(said, "see: coord config diff shop 1 --endpoints") {
+				t.Fatalf("the command says %s; want a diff, and a rollback: %t", said, c.advises)
+			}
+			if !advises {
+				return
+			}
+			if !strings.HasSuffix(advice, " --endpoints "+endpoint) {
+				t.Fatalf("%q lacks the endpoint", advice)
+			}
+
+			for _, limit := range []string{"good", "better"} {
+				r := execute(t.Context(), "", strings.Fields(advice)...)
+				if got := run("config get shop -o env").out; !strings.Contains(got, limit) || !strings.Contains(got, "fixed") {
+					t.Errorf("after %s (%s), the values are %q; want %s and fixed", advice, r.err, got, limit)
+				}
+				run("config set shop limit=better")
 			}
 		})
 	}

@@ -194,7 +194,7 @@ func TestConfigConflict(t *testing.T) {
 	m.commit(map[string]string{"currency": "USD"})
 	p.until("release()")
 	p.gone("dialog, .save", "")
-	m.wantConfig(5, "mine", map[string]string{"limit": "20", "motd": "hi", "currency": "USD", "banner": "Sale"})
+	m.wantConfig(4, "mine", map[string]string{"limit": "20", "motd": "hi", "currency": "USD", "banner": "Sale"})
 }
 
 // TestConfigOutage: the connection ends before a first commit arrives, and then before its answer.
@@ -282,7 +282,12 @@ func TestConfigDirectWrite(t *testing.T) {
 	p.fill("dialog input", "a typo")
 	p.confirm("Roll back")
 	p.see("li", "Restores version 1. a typo")
-	m.wantConfig(3, "a typo", good)
+	m.wantConfig(2, "a typo", good)
+
+	m.set("/config/shop/host", "new")
+	m.commit(map[string]string{"limit": "30"})
+	p.visit("config/shop/history")
+	p.see(".versions li", "Written directly before this version, not by its author: host")
 }
 
 func testConfigReader(m *member) {
@@ -436,11 +441,11 @@ func TestConfigConflictAuthor(t *testing.T) {
 	m.do("PUT", "/config/shop?merge", `{"values":{"limit":"15","motd":null},"author":"deploy","comment":"Sale"}`)
 	m.commit(map[string]string{"banner": "new"})
 	p.visit("config/shop")
-	p.see(row("limit"), "deploy has changed this value in version 3: Sale")
-	p.see(row("motd"), "deploy has deleted this value in version 3")
+	p.see(row("limit"), "deploy has changed this value in version 2: Sale")
+	p.see(row("motd"), "deploy has deleted this value in version 2")
 
 	m.commit(map[string]string{"limit": "16"})
-	p.see(row("limit"), "bob has changed this value in version 5")
+	p.see(row("limit"), "bob has changed this value in version 4")
 	p.see(row("currency"), "Somebody else has changed this value")
 }
 

@@ -368,8 +368,8 @@ func configHistory(g *command.Globals) *cobra.Command {
 		Use:   "history APP [KEY]",
 		Short: "List the stored versions, or those that changed a key",
 		Long: `List the versions that are kept, the newest first: 100, or 4 MiB of values. With KEY, those that have changed it,
-and the parts in which long values differ. A direct write to a value's node is the row "now", which -o raw leaves out,
-until the next change stores it as a version without an author. Exit code 3: there is none.`,
+and the parts in which long values differ. A direct write to a value's node is the row "now", which -o raw leaves out.
+If the next version keeps that value, the key's history lists it there, without an author. Exit code 3: there is none.`,
 		Example: "  coord config history shop\n  coord config history shop limit",
 		Args:    appArgs(0, 1, ""),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
@@ -453,8 +453,9 @@ func versionArg(c *cobra.Command, s string) (int64, error) {
 	return n, nil
 }
 
-// previousVersion returns the version before the last change, which may be a direct write.
-func previousVersion(ctx context.Context, a *command.Invocation, app string) (int64, error) {
+// previousVersion returns the version before the last change, which may be a direct write to one of
+// keys. Without keys, all count.
+func previousVersion(ctx context.Context, a *command.Invocation, app string, keys []string) (int64, error) {
 	h, _, err := coord.Ask(ctx, a.Client, spec.ReadConfigHistory, &spec.AppKey{AppName: spec.AppName{App: app}})
 	if err != nil {
 		return 0, command.Failed(err, "list the versions of %s", app)
@@ -462,7 +463,7 @@ func previousVersion(ctx context.Context, a *command.Invocation, app string) (in
 	if len(h.Versions) == 0 {
 		return 0, noConfig(ctx, a, app, "configuration")
 	}
-	if len(h.Direct) > 0 {
+	if slices.ContainsFunc(h.Direct, func(d spec.KeyChange) bool { return keys == nil || slices.Contains(keys, d.Key) }) {
 		return h.Versions[0].Version, nil
 	}
 	if len(h.Versions) < 2 {
@@ -479,9 +480,12 @@ func configRollback(g *command.Globals) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "rollback APP [VERSION]",
 		Short: "Restore the values of an earlier version",
-		Long: `Restore the values of an earlier version in one transaction, as a new version. VERSION defaults to the
-one before the current version, which undoes the last change. After direct writes to the values' nodes, it defaults to
-the newest version, which undoes those. A second rollback repeats the change.
+		Long: `Restore the values of an earlier version in one transaction, as a new version.
+
+Without VERSION, undo the last change. If values' nodes were written directly since the newest version, only those
+writes are undone. Otherwise that version's own change is undone, and earlier direct writes stay; a second rollback
+then repeats the change. With --key, only direct writes to those keys count; without any, the keys get their values
+from the version before the newest.
 
 Exit code 3: the version is no longer stored.`,
 		Example: "  coord config rollback shop 3 -m '50 was too much'\n  coord config rollback shop 3 --key limit",
@@ -493,7 +497,7 @@ Exit code 3: the version is no longer stored.`,
 			} else {
 				// This only explains a missing version. The member chooses the version, so that a
 				// repetition with the same key is the same request.
-				_, err = previousVersion(ctx, a, args[0])
+				_, err = previousVersion(ctx, a, args[0], keys)
 			}
 			if err != nil {
 				return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -23,6 +24,7 @@ func configDiff(g *command.Globals) *cobra.Command {
 		Short: "Show the differences between two versions",
 		Long: `Show the differences between two versions, or only those of KEY. TO defaults to the current values,
 and FROM to the version before the last change. After a direct write to a node, TO is called NOW. A number is always a version.
+A value that version TO has from a direct write is marked.
 
 Of a long value, the table has the part that differs. If that doesn't fit, the changed lines follow below. With KEY,
 they are never cut.`,
@@ -34,7 +36,11 @@ they are never cut.`,
 				return err
 			}
 			if n[0] == 0 {
-				if n[0], err = previousVersion(ctx, a, args[0]); err != nil {
+				var keys []string
+				if key != "" {
+					keys = []string{key}
+				}
+				if n[0], err = previousVersion(ctx, a, args[0], keys); err != nil {
 					return err
 				}
 			}
@@ -59,6 +65,7 @@ they are never cut.`,
 // printDiff prints a table, and below it the changes that its cells can't hold.
 func printDiff(a *command.Invocation, d *spec.ConfigDiff, complete bool) {
 	rows := [][]string{{"KEY", fmt.Sprintf("VERSION %d", d.From), fmt.Sprintf("VERSION %d", d.To)}}
+	version := d.To
 	if d.Direct {
 		rows[0][2], d.To = "NOW", 0
 	}
@@ -71,12 +78,18 @@ func printDiff(a *command.Invocation, d *spec.ConfigDiff, complete bool) {
 			from, to = sizeCell(x.From), sizeCell(x.To)
 			long = append(long, x)
 		}
+		if slices.Contains(d.DirectKeys, x.Key) && a.Output != "raw" {
+			to += fmt.Sprintf(" (written directly before version %d)", version)
+		}
 		rows = append(rows, []string{command.Plain(x.Key), from, to})
 	}
 	if a.Output == "raw" {
 		rows = rows[1:]
 	}
 	a.Out.Table(rows)
+	if d.DirectUnnamed && len(d.Changes) > 0 && a.Output != "raw" {
+		a.Out.Line("\nany of these may have been written directly before version %d", version)
+	}
 
 	for _, x := range long {
 		more := ""

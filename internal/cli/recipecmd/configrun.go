@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/discovery"
 	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cli/child"
@@ -62,7 +63,7 @@ a reload, so pass the values in files:
   --env-file DEST        writes the values to DEST as assignments, like coord config get -o env
 
 Without a template, --check CMD checks the variables, and gets no file. A version is applied only if CMD exits with 0.
-Each check has the environment that the program would get. It runs at the start, and when a variable or its file changes.
+Each check has the environment that the program would get. It runs at the start, and when what it checks changes.
 
 A template can use:
 
@@ -86,7 +87,7 @@ Before the program gets its signal, all files are written, or none. If a file is
 replaced, and keeps its mode and owner. Only you can read a new file. If a new version can't be applied, for example
 because a template fails or two keys give the same variable name, the command reports the reason and leaves the files
 and the program as they are. If a file can't be written or a check fails, it retries. While no member can be reached,
-the program continues to run. If the program fails within a minute after a change, the command says how to roll back.
+the program continues to run. If the program fails within a minute after a change, the command names the change.
 
 --fallback FILE keeps the version in use in a file that only you can read, with the instances that templates have
 listed. If no member can be reached at the start, the current version can't be applied, or the cluster no longer has
@@ -261,8 +262,8 @@ func (s *configRunner) render(ctx context.Context, x *appConfig) (*outcome, erro
 		return nil, err
 	}
 
-	env, newEnv := s.environment(x, out), s.now == nil || !slices.Equal(out.env, s.now.env)
-	if len(s.made) == 0 && s.checks[0] != "" && newEnv {
+	env := s.environment(x, out)
+	if len(s.made) == 0 && s.checks[0] != "" && (s.now == nil || !slices.Equal(out.env, s.now.env)) {
 		if err := runCheck(s.checks[0], env, "variables"); err != nil {
 			return nil, err
 		}
@@ -278,7 +279,7 @@ func (s *configRunner) render(ctx context.Context, x *appConfig) (*outcome, erro
 		if err := m.template.Funcs(m.functions(x.Values, service)).Execute(&b, data); err != nil {
 			return nil, err
 		}
-		if m.check != "" && (newEnv || !bytes.Equal(b.Bytes(), s.now.files[m.dest])) {
+		if m.check != "" && (s.now == nil || !bytes.Equal(b.Bytes(), s.now.files[m.dest])) {
 			if err := m.verify(b.Bytes(), env); err != nil {
 				return nil, err
 			}
@@ -335,10 +336,10 @@ func (s *configRunner) run(ctx context.Context) error {
 		case reloaded && r.Code == child.Signalled+int(s.signal) && ctx.Err() == nil: // Go and Java catch a signal before the program does
 			s.a.Note("%s has ended %s, which had no handler for it: restarting %[2]s", s.reload, s.args[0])
 		case r.Code != 0 && ctx.Err() == nil && time.Since(s.replacedAt) < startTime:
-			e := &command.Error{Child: true, Code: r.Code, Next: command.Proposal("config history", s.app)}
-			e.Err = fmt.Errorf("%s failed with exit code %d, right after %s was applied", s.args[0], r.Code, s.change(s.replaced, s.inUse))
-			if n := s.replaced.Version; n > 0 { // without the number, a second rollback would repeat the change
-				e.Why = fmt.Sprintf("to roll back, run %s %d", command.Proposal("config rollback", s.app), n)
+			err := fmt.Errorf("%s failed with exit code %d, right after %s was applied", s.args[0], r.Code, s.change(s.replaced, s.inUse))
+			e := &command.Error{Child: true, Code: r.Code, Err: err, Next: command.Proposal("config history", s.app)}
+			if n := s.replaced.Version; n > 0 {
+				e.Why, e.Next = s.rollbackAdvice(ctx), command.Proposal("config diff", s.app, fmt.Sprint(n))
 			}
 			return e
 		case r.Code != 0:
@@ -347,6 +348,28 @@ func (s *configRunner) run(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// rollbackAdvice names the rollback that undoes the last change and nothing else. It returns "" if
+// there is none, or the cluster can't confirm it. Every machine prints it, so it works only once.
+func (s *configRunner) rollbackAdvice(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, s.a.Timeout)
+	defer cancel()
+	d, _, err := coord.Ask(ctx, s.a.Client, spec.DiffConfig, &spec.AppVersions{AppName: spec.AppName{App: s.app}, From: s.replaced.Version})
+	changes := appconfig.Diff(appconfig.Config{Values: s.replaced.Values}, appconfig.Config{Values: s.inUse.Values})
+	if err != nil || d.DirectUnnamed || len(changes) == 0 {
+		return ""
+	}
+
+	words := fmt.Sprintf("config rollback --if-version %d", d.To)
+	for _, c := range changes {
+		restorable := slices.ContainsFunc(d.Changes, func(x spec.KeyChange) bool { return reflect.DeepEqual(x, spec.KeyChange(c)) })
+		if !restorable || slices.Contains(d.DirectKeys, c.Key) {
+			return ""
+		}
+		words += " --key " + command.Pasteable(c.Key)
+	}
+	return "to roll back, run " + proposal(s.a, words, s.app, fmt.Sprint(d.From))
 }
 
 // begin gets the first version, and writes its files. If no member has answered, s.newest stays nil.

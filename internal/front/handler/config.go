@@ -3,6 +3,7 @@ package handler
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
@@ -31,7 +32,7 @@ func ReadConfigHistory(ctx context.Context, x Request, in *spec.AppKey) (*spec.C
 	var direct []appconfig.Difference
 	now, err := appconfig.New(x).Get(ctx, in.App, op.ReadOptions{})
 	if err == nil {
-		direct, err = appconfig.New(x).Direct(ctx, in.App, now)
+		direct, _, err = appconfig.New(x).Direct(ctx, in.App, now)
 	}
 	if err != nil && !errors.Is(err, &op.Error{Code: op.TooLarge}) && !errors.Is(err, &op.Error{Code: op.Denied}) {
 		return nil, err // after those two, the versions may still be readable
@@ -74,9 +75,18 @@ func DiffConfig(ctx context.Context, x Request, in *spec.AppVersions) (*spec.Con
 	if err != nil {
 		return nil, err
 	}
-	direct, err := s.Direct(ctx, in.App, b)
-	changes := keyChanges(appconfig.Diff(a, b), in.Key)
-	return &spec.ConfigDiff{App: in.App, From: a.Number, To: b.Number, Changes: changes, Direct: len(direct) > 0}, err
+
+	direct, inherited, err := s.Direct(ctx, in.App, b)
+	out := &spec.ConfigDiff{
+		App: in.App, From: a.Number, To: b.Number, Changes: keyChanges(appconfig.Diff(a, b), in.Key),
+		Direct: len(keyChanges(direct, in.Key)) > 0, DirectUnnamed: a.Number < b.Number && inherited.Unnamed,
+	}
+	for _, d := range out.Changes {
+		if a.Number < b.Number && slices.Contains(inherited.Keys, d.Key) {
+			out.DirectKeys = append(out.DirectKeys, d.Key)
+		}
+	}
+	return out, err
 }
 
 // keyChanges returns the differences of a key, or all if key is nil.

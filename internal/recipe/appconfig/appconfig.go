@@ -5,7 +5,7 @@
 // number of keys in one transaction, which also writes
 //
 //	/config/APP                       the version: its number, author and comment
-//	/config/APP/.history/N            the same, for the history
+//	/config/APP/.history/N            the same for the history, and the keys that were written directly
 //	/config/APP/.history/N/values     all values of this version
 //
 // and deletes the oldest versions above the limits: 100 versions, or 4 MiB of values. Each version has all values, not
@@ -19,8 +19,8 @@
 // that names the version on which it is based fails if there was another commit in the meantime. A rollback is a
 // commit.
 //
-// Limitations: clients can change the nodes without a commit. Readers and watches see such a direct write at once: see
-// Change.Exact. The next commit stores it as a version without an author, before its own. New keys
+// Limitations: clients can change the nodes without a commit. Readers and watches see such a direct write at once, and the
+// next version includes it, but it has no version and no author: see Change.Exact and Inherited. New keys
 // and versions get the ACL of the application's node. To read its digest entries, a client that commits needs the
 // permission to administer the node. It must also be able to read all values.
 package appconfig
@@ -81,8 +81,9 @@ type Config struct {
 	Zxid   op.Zxid // of the state that was read
 	Node   op.Stat // the application's node; zero for an older version or if there is no node
 
-	changed op.Zxid // of the last commit, or of a later write to the nodes
-	hidden  string  // name of a child that the caller may not read; empty if there is none
+	changed   op.Zxid   // of the last commit, or of a later write to the nodes
+	hidden    string    // name of a child that the caller may not read; empty if there is none
+	inherited Inherited // only from At
 }
 
 // Tag returns the stat whose ETag stands for these values, and can be used in Change.If. It is that of the application's node,
@@ -102,8 +103,7 @@ type record struct {
 	Set        int    `json:"set,omitempty"`
 	Deleted    int    `json:"deleted,omitempty"`
 	RolledBack int64  `json:"rolled_back_to,omitempty"`
-	Bytes      int64  `json:"bytes"`            // encoded size of the values
-	Direct     bool   `json:"direct,omitempty"` // only in the history, where isVersion doesn't look
+	Bytes      int64  `json:"bytes"` // encoded size of the values
 }
 
 // parseRecord decodes a record. For data that isn't from a commit, the version has number 0.
@@ -111,9 +111,6 @@ func parseRecord(data []byte, at op.Time, written op.Zxid) (Version, int64) {
 	var r record
 	if json.Unmarshal(data, &r) != nil || r.Version < 1 {
 		return Version{Written: written}, 0
-	}
-	if r.Direct { // a condition on this version must not hold for the one that was stored with it
-		written--
 	}
 	return Version{r.Version, r.Author, r.Comment, r.Set, r.Deleted, r.RolledBack, at, written}, r.Bytes
 }
@@ -325,6 +322,9 @@ func (s *Settings) At(ctx context.Context, app string, number int64, o op.ReadOp
 	}
 	v, _ := parseRecord(res.Nodes[0].Data, res.Nodes[0].Stat.Ctime, res.Nodes[0].Stat.Czxid)
 	c := Config{Version: v, Values: map[string]string{}, Zxid: res.Zxid}
+	if json.Unmarshal(res.Nodes[0].Data, &c.inherited) != nil {
+		c.inherited.Unnamed = true
+	}
 	for _, n := range res.Nodes[1:] {
 		if op.Base(n.Path) == valuesName && json.Unmarshal(n.Data, &c.Values) == nil {
 			return c, nil
@@ -341,16 +341,6 @@ func noVersion(err error, app string, number int64) error {
 	out := *e
 	out.Detail = fmt.Sprintf("version %d of %s is no longer stored", number, app)
 	return &out
-}
-
-// Direct returns what was written to the nodes of c since its version; nothing if that version is
-// missing, or if it or a value is hidden. Zxids would miss a write during the commit.
-func (s *Settings) Direct(ctx context.Context, app string, c Config) ([]Difference, error) {
-	stored, err := s.At(ctx, app, c.Number, op.ReadOptions{Level: op.Eventual, MinZxid: c.Zxid})
-	if c.hidden != "" || errors.Is(err, &op.Error{Code: op.NoNode}) || errors.Is(err, &op.Error{Code: op.Denied}) {
-		return nil, nil
-	}
-	return Diff(stored, c), err
 }
 
 // Difference is a key whose values differ between two configurations. nil means that there is no value.

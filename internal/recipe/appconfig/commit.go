@@ -88,28 +88,19 @@ func (x *Change) check() error {
 	return nil
 }
 
-// Previous stands for the version before the last change: after a direct write, the newest one.
+// Previous stands for the values before the last change, which may be direct writes.
 const Previous = -1
 
 // Rollback restores the values of an earlier version, which may be Previous, as a new version. It ignores Values and Replace of
 // the change. The error is no_node if the version is no longer stored. See also Commit.
 func (s *Settings) Rollback(ctx context.Context, app string, number int64, x Change) (Committed, error) {
-	return s.commit(ctx, app, x, func(c *current, x *Change) error {
-		n := number
-		if n == Previous {
-			direct, err := s.Direct(ctx, app, c.Config)
-			if err != nil {
-				return err
-			}
-			n = c.Number - 1
-			if len(direct) > 0 {
-				n = c.Number
-			}
+	return s.commit(ctx, app, x, func(c *current, x *Change) (err error) {
+		var old Config
+		if number == Previous {
+			old, err = s.previous(ctx, app, c.Config, x.Keys)
+		} else {
+			old, err = s.At(ctx, app, number, op.ReadOptions{Level: op.Eventual, MinZxid: c.Zxid})
 		}
-		if number == Previous && n < 1 {
-			return attempt.Refuse(&op.Error{Code: op.NoNode, Outcome: op.Decided, Detail: app + " has no version before the current one"})
-		}
-		old, err := s.At(ctx, app, n, op.ReadOptions{Level: op.Eventual, MinZxid: c.Zxid})
 		if errors.Is(err, &op.Error{Code: op.NoNode}) { // the first attempt of this request may have deleted it
 			return attempt.Refuse(err)
 		}
@@ -119,6 +110,38 @@ func (s *Settings) Rollback(ctx context.Context, app string, number int64, x Cha
 		x.restore(old)
 		return x.check()
 	})
+}
+
+// previous returns the values before the last change of c. Unless keys names what to restore, it
+// keeps the direct writes from before that change; no version has such values, so their number is 0.
+func (s *Settings) previous(ctx context.Context, app string, c Config, keys []string) (Config, error) {
+	pending, inherited, err := s.Direct(ctx, app, c)
+	o := op.ReadOptions{Level: op.Eventual, MinZxid: c.Zxid}
+	switch {
+	case err != nil:
+		return Config{}, err
+	case slices.ContainsFunc(pending, func(d Difference) bool { return keys == nil || slices.Contains(keys, d.Key) }):
+		return s.At(ctx, app, c.Number, o)
+	case c.Number < 2:
+		return Config{}, &op.Error{Code: op.NoNode, Outcome: op.Decided, Detail: app + " has no version before the current one"}
+	}
+
+	old, err := s.At(ctx, app, c.Number-1, o)
+	if err != nil || keys != nil {
+		return old, err
+	}
+	if inherited.Unnamed {
+		return old, attempt.Refuse(op.Errorf(op.BadRequest,
+			"the change of version %d can't be told from the direct writes before it; give the number of the version to restore", c.Number))
+	}
+	for _, key := range inherited.Keys {
+		old.Number = 0
+		delete(old.Values, key)
+		if value, has := c.Values[key]; has {
+			old.Values[key] = value
+		}
+	}
+	return old, nil
 }
 
 // restore sets the values of the change to those of an earlier version.
@@ -164,9 +187,8 @@ func (s *Settings) plan(ctx context.Context, dir string, c *current, x Change) (
 	if p.kept, err = s.kept(ctx, dir, op.ReadOptions{Level: op.Eventual, MinZxid: c.Zxid}); err != nil {
 		return nil, err
 	}
-	direct, err := s.Direct(ctx, op.Base(dir), c.Config)
-	p.storeDirect(direct)
-	return append(p.all(x), version), err
+	inherited, err := s.inherited(ctx, p)
+	return append(p.all(x, inherited), version), err
 }
 
 // Meets returns a *Conflict if the configuration of app doesn't meet a Change.If.
@@ -324,38 +346,35 @@ func (p *plan) fits() *op.Error {
 }
 
 // all returns all operations of the commit. Deletions come first, so that their space counts as free for the quota.
-func (p *plan) all(x Change) []op.Op {
-	rec := record{Author: x.Author, Comment: x.Comment, Set: p.set, Deleted: p.deleted, RolledBack: x.rolledBack}
-	rec = p.store(rec, marshal(p.values))
-	ops := append(p.forget(), p.app(marshal(rec)))
+func (p *plan) all(x Change, inherited Inherited) []op.Op {
+	values := marshal(p.values)
+	rec := record{
+		Version: p.number(), Author: x.Author, Comment: x.Comment, Set: p.set, Deleted: p.deleted,
+		RolledBack: x.rolledBack, Bytes: int64(len(values)),
+	}
+	inHistory := marshal(struct { // undo and import accept no further field in the application's node
+		record
+		Inherited
+	}{rec, inherited})
+
+	ops := append(p.forget(rec.Bytes), p.app(marshal(rec)))
 	if !p.now.has {
 		// Recognised by treefile/recognise.go.
 		ops = append(ops, &op.Create{Path: historyOf(p.dir)})
 	}
 	ops = append(ops, p.ops...)
+	path := versionPath(p.dir, rec.Version)
+	ops = append(ops, &op.Create{Path: path, Data: inHistory}, &op.Create{Path: op.Join(path, valuesName), Data: values})
 	p.guard(ops)
 	return ops
 }
 
-// store plans the next version of the history, and returns its complete record.
-func (p *plan) store(rec record, values []byte) record {
-	rec.Version, rec.Bytes = p.now.Number+1, int64(len(values))
-	if n := len(p.kept); n > 0 { // also if a user has overwritten the data of the application's node
-		rec.Version = max(rec.Version, p.kept[n-1].Number+1)
+// number returns the number of the new version.
+func (p *plan) number() int64 {
+	if n := len(p.kept); n > 0 { // a user may have overwritten the data of the application's node
+		return max(p.now.Number, p.kept[n-1].Number) + 1
 	}
-
-	path := versionPath(p.dir, rec.Version)
-	p.kept = append(p.kept, keptVersion{Version{Number: rec.Version}, path, rec.Bytes})
-	p.ops = append(p.ops, &op.Create{Path: path, Data: marshal(rec)}, &op.Create{Path: op.Join(path, valuesName), Data: values})
-	return rec
-}
-
-// storeDirect plans a version for direct writes, unless its size could make the commit fail.
-func (p *plan) storeDirect(direct []Difference) {
-	if values := marshal(p.now.Values); len(direct) > 0 && len(values) <= MaxBytes {
-		set := len(slices.DeleteFunc(direct, func(d Difference) bool { return d.To == nil }))
-		p.store(record{Comment: "written directly, before this time", Set: set, Deleted: len(direct) - set, Direct: true}, values)
-	}
+	return p.now.Number + 1
 }
 
 // app writes the application's node, which every commit changes.
@@ -370,9 +389,9 @@ func (p *plan) app(data []byte) op.Op {
 // cond returns the condition that nobody has committed a change in the meantime.
 func (c *current) cond() op.Cond { return op.Cond{Version: c.Node.Version, Mzxid: c.Node.Mzxid} }
 
-// forget deletes the oldest versions, so that the new ones fit into the limits.
-func (p *plan) forget() []op.Op {
-	count, bytes := len(p.kept), int64(0)
+// forget deletes the oldest versions, so that a new one with this size fits into the limits.
+func (p *plan) forget(bytes int64) []op.Op {
+	count := len(p.kept) + 1
 	for _, k := range p.kept {
 		bytes += k.bytes
 	}

@@ -2,6 +2,7 @@ package appconfig_test
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -10,43 +11,45 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// rolledBack commits a value, overwrites its node, and rolls back.
-func rolledBack(t *testing.T, direct string) (*appconfig.Settings, appconfig.Committed) {
-	t.Helper()
-	conn := recipetest.New(1).Guest()
+// TestDirectWritesTakeLittleSpace: the history gets no value that a commit overwrites, and only a few
+// names. Without the names, a rollback needs a number.
+func TestDirectWritesTakeLittleSpace(t *testing.T) {
+	ctx, conn := t.Context(), recipetest.New(1).Guest()
 	s := appconfig.New(conn)
-	if _, err := s.Commit(t.Context(), "app", appconfig.Change{Values: map[string]*string{"a": new("good")}}); err != nil {
+	commit := func(value string) {
+		t.Helper()
+		if _, err := s.Commit(ctx, "app", appconfig.Change{Values: map[string]*string{"a": &value}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write := func(key, value string) {
+		t.Helper()
+		if _, err := conn.Do(ctx, &op.Create{Path: "/config/app/" + key, Data: []byte(value), Replace: true}); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	commit("first")
+	write("a", "secret")
+	for i := range 100 {
+		write(fmt.Sprint("key", i), "")
+	}
+	commit("second")
+
+	res, err := conn.Read(ctx, &op.Subtree{Path: "/config/app"}, op.ReadOptions{})
+	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := conn.Do(t.Context(), &op.Set{Path: "/config/app/a", Data: []byte(direct), If: op.Always}); err != nil {
-		t.Fatal(err)
+	for _, n := range res.Nodes {
+		if strings.Contains(string(n.Data), "secret") || (op.Base(n.Path) != "values" && len(n.Data) > 400) {
+			t.Errorf("%s has %s", n.Path, n.Data)
+		}
 	}
 
-	done, err := s.Rollback(t.Context(), "app", appconfig.Previous, appconfig.Change{})
-	if err != nil || done.RolledBack != 1 {
-		t.Fatalf("Rollback: %+v, %v; want the values of version 1", done.Version, err)
+	if _, err := s.Rollback(ctx, "app", appconfig.Previous, appconfig.Change{}); !errors.Is(err, &op.Error{Code: op.BadRequest}) {
+		t.Errorf("a rollback without a number: %v; want bad_request", err)
 	}
-	return s, done
-}
-
-// TestLargeDirectWrite: a value that the history can't store doesn't prevent its rollback.
-func TestLargeDirectWrite(t *testing.T) {
-	if _, done := rolledBack(t, strings.Repeat("\x01", appconfig.MaxBytes)); done.Number != 2 {
-		t.Errorf("the rollback is version %d; want 2", done.Number)
-	}
-}
-
-// TestDirectVersionIsNeverCurrent: one transaction stores a direct write and the next version, but
-// a condition tells them apart.
-func TestDirectVersionIsNeverCurrent(t *testing.T) {
-	s, _ := rolledBack(t, "bad")
-	old, err := s.At(t.Context(), "app", 2, op.ReadOptions{})
-	if err != nil || old.Values["a"] != "bad" {
-		t.Fatalf("version 2 has %v, %v; want the direct write", old.Values, err)
-	}
-
-	_, err = s.Commit(t.Context(), "app", appconfig.Change{If: &op.Cond{Version: op.AnyVersion, Mzxid: old.Written}})
-	if !errors.Is(err, &op.Error{Code: op.BadVersion}) {
-		t.Errorf("a commit that is based on version 2: %v; want bad_version", err)
+	if done, err := s.Rollback(ctx, "app", 1, appconfig.Change{}); err != nil || done.Number != 3 {
+		t.Errorf("a rollback to version 1: %+v, %v; want version 3", done.Version, err)
 	}
 }

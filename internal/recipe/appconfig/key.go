@@ -33,7 +33,7 @@ func (s *Settings) KeyHistory(ctx context.Context, app, key string, o op.ReadOpt
 			return nil, err
 		}
 		value, has := c.Values[key]
-		now := KeyVersion{Version: v}
+		now := KeyVersion{Version: c.origin(key)}
 		if has {
 			now.Value = &value
 		}

@@ -68,7 +68,7 @@ func (s Saved) Save(file string) error {
 	}
 	v := s.Version
 	c := savedConfig{
-		Name: s.Name, Time: s.Time, Record: record{v.Number, v.Author, v.Comment, v.Set, v.Deleted, v.RolledBack, 0, false},
+		Name: s.Name, Time: s.Time, Record: record{v.Number, v.Author, v.Comment, v.Set, v.Deleted, v.RolledBack, 0},
 		At: int64(v.At), Written: uint64(v.Written), Values: s.Values, Services: s.Services,
 	}
 	if data, ok := s.Values[""]; ok {

@@ -49,11 +49,11 @@ func configs(ctx context.Context, x handler.Request, q *Query) (any, error) {
 	}
 	list := slices.DeleteFunc(all.Apps, func(app string) bool { return !q.matches(app) })
 	return describe(cut(list, all.Hidden, q), func(app string) (spec.ConfigVersion, error) {
-		history, err := handler.ReadConfigHistory(ctx, x, &spec.AppKey{AppName: spec.AppName{App: app}})
-		if err != nil || len(history.Versions) == 0 {
+		versions, err := appconfig.New(x).History(ctx, app, op.ReadOptions{})
+		if err != nil || len(versions) == 0 {
 			return spec.ConfigVersion{App: app}, err
 		}
-		return history.Versions[0].ConfigVersion, nil
+		return handler.NewConfigVersion(app, versions[0]), nil
 	})
 }
 

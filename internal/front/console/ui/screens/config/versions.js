@@ -20,12 +20,16 @@ const rollback = (app, version, comment = '', base = undefined) => ({
 
 /** Compares two versions. Without to, it shows what a rollback to from would change. */
 function Changes({ app = '', from = 0, to = 0 }) {
-  /** @type {Live<{changes: Difference[]}>} */
+  /** @type {Live<{changes: Difference[], direct_keys?: string[], direct_unnamed?: boolean}>} */
   const { data, problem } = useLive(eventual(`${configURL(app)}/diff`, { from, to }))
   if (!data) return html`<${Missing} problem=${problem} />`
 
-  const changes = to ? data.changes : data.changes.map(c => ({ key: c.key, from: c.to, to: c.from }))
-  return html`<${Differences} of=${changes} />`
+  if (!to) return html`<${Differences} of=${data.changes.map(c => ({ key: c.key, from: c.to, to: c.from }))} />`
+
+  return html`<${Differences} of=${data.changes} />
+    ${data.direct_keys && html`
+      <p class="note">Written directly before this version, not by its author: <bdi>${data.direct_keys.join(', ')}</bdi></p>`}
+    ${data.direct_unnamed && html`<p class="note">Any of these may have been written directly before this version.</p>`}`
 }
 
 /** @type {(config: Config, version: number, onDone: () => void) => void} */
