@@ -477,3 +477,60 @@ func TestConsoleShowsTakenItems(t *testing.T) {
 		t.Errorf("the queue shows %s, want %s", shown, want)
 	}
 }
+
+// TestConsoleChecksWhatIsReadable: a node that the caller may not read doesn't make the check
+// incomplete, and doesn't hide its queue.
+func TestConsoleChecksWhatIsReadable(t *testing.T) {
+	f := newClosed(t)
+	f.administer(&op.SetLevel{Level: stateversion.Newest})
+	c := f.dialConsole()
+	for _, dir := range []string{"services", "locks", "once"} {
+		c.want(200, "ops", "PUT /v1/rules/"+dir+` {"acl":[{"scheme":"user","id":"eve","perms":"r"}]}`)
+		c.want(201, "ops", "PUT /v1/nodes/"+dir+"?acl=user:ops:cdrwa")
+	}
+	c.want(201, "ops", "POST /v1/queues/mail/items a")
+	c.want(201, "ops", "PUT /v1/nodes/queues/mail/failed/99-0000000009?parents")
+	f.administer(&op.SetRule{Path: "/queues", ACL: only("eve")}, &op.SetRule{Path: "/queues/mail/claims", ACL: only("ops")})
+
+	if got := c.want(200, "eve", "GET /ui/views/attention").Body; strings.Contains(got, `"partial":true`) {
+		t.Errorf("the check is %s, want a complete one", got)
+	}
+	c.has("eve", "attention", `{"name":"mail","kind":"failed"`)
+	c.has("eve", "queues", `"queue":"mail"`)
+}
+
+// TestConsoleCountsLikeAPI: an item that no consumer can receive isn't a delayed one.
+func TestConsoleCountsLikeAPI(t *testing.T) {
+	c := newFixture(t).dialConsole()
+	c.want(201, "", "POST /v1/queues/mail/items?delay=1h a")
+	c.want(201, "", "PUT /v1/nodes/queues/mail/items/by-hand")
+
+	for _, url := range []string{"/v1/queues/mail", "/ui/views/queues"} {
+		if got := c.want(200, "", "GET "+url).Body; !strings.Contains(got, `"delayed":1,`) {
+			t.Errorf("%s shows %s, want 1 delayed item", url, got)
+		}
+	}
+}
+
+// TestConsoleHungHolder: the warning stays when a waiter asks anew.
+func TestConsoleHungHolder(t *testing.T) {
+	var now atomic.Int64
+	f := newFixture(t, func(c *Config) { c.Now = func() time.Time { return time.UnixMilli(now.Load()) } })
+	c := f.dialConsole()
+	after := func(d time.Duration) {
+		f.m.tell(func() { f.m.wall += op.Time(d.Milliseconds()); now.Store(int64(f.m.wall)) })
+	}
+	enter := func(n int) { c.want(201, "", fmt.Sprintf("PUT /v1/nodes/locks/a/lock-%010d?parents", n)) }
+	const none = `"locks":{"more":0,"partial":false,"rows":[],`
+
+	enter(1)
+	after(15 * time.Minute)
+	enter(2)
+	c.has("", "attention", none)
+
+	c.want(200, "", "DELETE /v1/nodes/locks/a/lock-0000000002")
+	after(time.Hour)
+	c.has("", "attention", none)
+	enter(3)
+	c.has("", "attention", `{"name":"a","kind":"wait"}`)
+}

@@ -150,6 +150,7 @@ func TestHungWork(t *testing.T) {
 	p.fill("dialog input", "shop-backup")
 	p.click("button", "Stop the run")
 	p.see("dialog .finding", "This run has ended already")
+	p.see("dialog", "A stopped run leaves no record")
 	p.inspectBoth("jobs-stop")
 	p.confirm("Cancel")
 	m.wantData("/once/shop-backup/run", "web-3:77")
@@ -165,6 +166,11 @@ func TestHungWork(t *testing.T) {
 	p.click("[role=option]", "Job")
 	p.see(".details", "Delete that record")
 	p.inspectBoth("jobs-damaged")
+
+	m.queueUp("locks", "shop-import", "a", "b")
+	p.visit("cluster")
+	p.see(".finding", "It has been held for 3 h")
+	p.inspectBoth("hung-lock")
 }
 
 // TestRetryAll: it reaches the items that aren't shown, and stops at a full queue.
@@ -214,7 +220,10 @@ func TestItemData(t *testing.T) {
 	p.until(fmt.Sprint("saved.endsWith('end') && saved.length === ", len(large)))
 }
 
-// TestActionsNeedRights: no screen offers an action that the member would refuse.
+// offered is an expression for the actions of a screen.
+const offered = `[...document.querySelectorAll('main .btn')].map(e => e.textContent).filter(t => t.endsWith('…')).join(' ')`
+
+// TestActionsNeedRights: an account that may only read is offered no action.
 func TestActionsNeedRights(t *testing.T) {
 	t.Parallel()
 	m := startLate(t, 0)
@@ -227,6 +236,8 @@ func TestActionsNeedRights(t *testing.T) {
 	m.queueUp("locks", "shop-import", "a", "b")
 	m.queueUp("elections", "shop-cron", "a", "b")
 	m.do("PUT", "/nodes/queues/shop-closed?acl=user:shop:r&acl=user:guest:r", "")
+	m.set("/queues/shop-closed/items", "")
+	m.set("/queues/shop-closed/failed", "")
 	for _, name := range []string{"shop", "guest"} {
 		(&member{t: t, url: m.url, token: tokens[name]}).session(name)
 	}
@@ -239,7 +250,6 @@ func TestActionsNeedRights(t *testing.T) {
 		"tree//queues/shop-mail": "New child… Delete… Upload…",
 		"tree//queues/shop-new":  "Create… Upload…",
 	}
-	const offered = `[...document.querySelectorAll('main .btn')].map(e => e.textContent).filter(t => t.endsWith('…')).join(' ')`
 	for _, name := range []string{"shop", "guest"} {
 		p := m.open("")
 		p.signIn(tokens[name])
@@ -262,6 +272,87 @@ func TestActionsNeedRights(t *testing.T) {
 		p.gone("button", "End…")
 		p.inspectBoth("read-only-session")
 	}
+}
+
+// TestActionsWithSomeRights: a screen offers each action that the member may accept.
+func TestActionsWithSomeRights(t *testing.T) {
+	t.Parallel()
+	m := startLate(t, 0)
+	tokens := m.addTeam()
+	for _, name := range []string{"items", "failed", "acl"} {
+		m.failItem(name, "failed")
+		m.do("POST", "/queues/"+name+"/items", "waiting")
+	}
+	m.do("POST", "/once/backup?every=1h&ttl=1h", "")
+	m.queueUp("locks", "rd", "a")
+	m.queueUp("locks", "rdw", "a")
+	m.createMany(0, 1, `"path":"/locks/rcd/lock-%010d"`) // like a ZooKeeper client's, it has no record
+	m.queueUp("elections", "rd", "a", "b")
+	m.queueUp("elections", "rdw", "a", "b")
+	m.do("PUT", "/nodes/app?acl=user:shop:r", "")
+	m.set("/app/a", "1")
+
+	acl := func(perms string) string { return `{"acl":[{"scheme":"user","id":"shop","perms":"` + perms + `"}]}` }
+	m.do("PUT", "/nodes/queues/acl?acl", acl("r"))
+	m.do("PUT", "/nodes/queues/acl/items?acl", acl("cdrw"))
+	for path, perms := range map[string]string{
+		"queues/items": "r", "queues/items/items": "cdrw", "queues/failed": "r", "queues/failed/failed": "cdrw", "queues/acl": "cdrw",
+		"once/backup": "r", "once/backup/run": "rd", "app": "rw", "new": "r", "new/below": "cdrw",
+		"locks/rd": "rd", "locks/rdw": "rdw", "locks/rcd": "rcd", "elections/rd": "rd", "elections/rdw": "rdw",
+	} {
+		m.do("PUT", "/rules/"+path, acl(perms))
+	}
+
+	p := m.open("")
+	p.signIn(tokens["shop"])
+	for screen, want := range map[string]string{
+		"queues/items": "Push… Cancel…", "queues/failed": "Drop…", "queues/acl": "Push… Cancel…", "jobs/backup": "Stop…",
+		"locks/rd": "", "locks/rdw": "Break…", "locks/rcd": "Break…", "elections/rd": "", "elections/rdw": "Make leader…",
+		"tree//app": "Upload…", "tree//new": "Upload…",
+	} {
+		p.visit(screen)
+		p.see(".details h2, h1 b", op.Base("/"+screen))
+		if want == "" {
+			p.see("a", "You may only read")
+		}
+		p.until(offered + " === " + quote(want))
+	}
+
+	m.token = tokens["shop"]
+	m.do("POST", "/queues/items/items", "")
+	m.do("POST", "/queues/acl/items", "")
+	m.do("DELETE", "/nodes/once/backup/run", "")
+	m.do("DELETE", "/locks/rdw?force", "")
+	m.do("DELETE", "/locks/rcd?force", "")
+	m.do("POST", "/elections/rdw/transfer?to=b", "")
+}
+
+// TestCommandsWrapAtSpaces: only a word that is longer than a line is broken, and a copy is exact.
+func TestCommandsWrapAtSpaces(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	m.failItem("shop-mail-of-the-day", "a")
+	p := m.open("")
+	p.see(".concerns code", "--endpoints")
+
+	for width := int64(400); width <= 1440; width += 40 {
+		p.resize(width, 900)
+		p.until(`(code => {
+			const texts = document.createTreeWalker(code, NodeFilter.SHOW_TEXT), range = new Range()
+			for (let text; (text = texts.nextNode());) for (const word of text.data.matchAll(/\S+/g)) {
+				range.setStart(text, word.index)
+				range.setEnd(text, word.index + word[0].length)
+				if (range.getClientRects().length > 1) return false
+			}
+			getSelection().selectAllChildren(code)
+			return getSelection().toString() === code.textContent
+		})(document.querySelector('.concerns code'))`)
+	}
+
+	m.failItem(strings.Repeat("long", 40), "a")
+	p.see(".concerns code", "longlong")
+	p.until(`[...document.querySelectorAll('.concerns code')].every(e => e.scrollWidth <= e.clientWidth)`)
+	p.inspectBoth("wrapped")
 }
 
 // TestLimitsAreNamed: a screen says what it leaves out.

@@ -84,7 +84,10 @@ export function Copyable({ text = '' }) {
     setLabel(document.execCommand('copy') ? 'Copied' : 'Selected') // navigator.clipboard needs HTTPS
     setTimeout(() => setLabel('Copy'), 1500)
   }
-  return html`<div class="copyable"><code ref=${code}>${text}</code><button type="button" class="link" aria-live="polite" onClick=${copy}>${label}</button></div>`
+
+  // A browser would also wrap after a hyphen. A long text is mostly data, and has too many words.
+  const words = text.length > 2000 ? text : text.split(/(\S+)/).map((part, i) => (i % 2 ? html`<span>${part}</span>` : part))
+  return html`<div class="copyable"><code ref=${code}>${words}</code><button type="button" class="link" aria-live="polite" onClick=${copy}>${label}</button></div>`
 }
 
 /**

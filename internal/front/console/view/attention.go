@@ -30,6 +30,7 @@ const (
 	maxChecked = 10_000          // nodes of each kind, because every screen asks for this view
 	maxJobs    = maxChecked / 4  // a job has up to four nodes
 	longWait   = 5 * time.Minute // an HTTP waiter asks anew after 10; as in ../ui/screens/locks.js
+	longHold   = time.Hour       // as there
 	longTaken  = time.Hour       // as in ../ui/screens/queues.js
 	oldBacklog = time.Hour       // as there, and in the alert CoordQueueBacklog
 )
@@ -168,6 +169,7 @@ func nearQuota(x handler.Request, path string) bool {
 }
 
 // stuckLocks looks for a deadlock and long waits among the five locks with the longest waits.
+// A long hold with a waiter counts too, because a waiter that asks anew looks like a new one.
 func stuckLocks(ctx context.Context, x handler.Request) (all []concern, complete bool) {
 	if childCount(x, recipe.LocksDir) > maxChecked {
 		return nil, false
@@ -178,11 +180,12 @@ func stuckLocks(ctx context.Context, x handler.Request) (all []concern, complete
 	}
 	for _, l := range p.Rows {
 		listed := slices.ContainsFunc(all, func(c concern) bool { return c.Name == l.Name })
-		if w := l.Waiters.Rows; !listed && len(w) > 0 && older(x, w[0].Since, longWait) {
+		hung := l.Slots == 0 && len(l.Holders.Rows) > 0 && older(x, l.Holders.Rows[0].Since, longHold)
+		if w := l.Waiters.Rows; !listed && len(w) > 0 && (hung || older(x, w[0].Since, longWait)) {
 			all = append(all, concern{Name: l.Name, Kind: "wait"})
 		}
 	}
-	return all, err == nil
+	return all, recipe.Unless(err, op.Denied) == nil
 }
 
 // childCount is for limits of work, and ignores the caller's rights.

@@ -27,15 +27,17 @@ func readQueue(ctx context.Context, x handler.Request, name string, left *int) (
 		return i, err
 	}
 	n, errLengths := q.Lengths(ctx, op.ReadOptions{})
-	i.taken, err = q.Taken(ctx, left, op.ReadOptions{})
-	available, oldest := x.State().Backlog(op.Join(queue.Dir, name))
+	if n.Claimed > 0 { // 0 also if the caller may not read the claims
+		i.taken, err = q.Taken(ctx, left, op.ReadOptions{})
+	}
+	_, oldest := x.State().Backlog(op.Join(queue.Dir, name))
 	if n.Len == 0 { // also if the caller may not read the items, which Backlog doesn't check
 		oldest = 0
 	}
 
 	i.Queue = spec.Queue{
-		Queue: name, Length: n.Len, Received: int64(len(i.taken)), Delayed: max(0, n.Len-int64(available+len(i.taken))), Failed: n.Failed,
-		MaxItems: n.Items, MaxAttempts: n.Attempts, Oldest: oldest,
+		Queue: name, Length: n.Len, Received: int64(len(i.taken)), Delayed: max(0, min(n.Claimed, n.Len)-int64(len(i.taken))),
+		Failed: n.Failed, MaxItems: n.Items, MaxAttempts: n.Attempts, Oldest: oldest,
 		RetryDelay: new(spec.Duration(max(0, cmp.Or(n.RetryDelay, queue.DefaultRetryDelay)))),
 	}
 	i.Partial = *left < 0

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/protocol/rulekey"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -82,7 +83,7 @@ func ownNames(x handler.Request, dir string, n int) (list []string, complete boo
 		}
 		all, err := x.Names(dir, start)
 		if err != nil {
-			return nil, false
+			return nil, recipe.Unless(err, op.Denied) == nil
 		}
 		for name, readable := range all {
 			if n < 0 || !p.Prefix || !strings.HasPrefix(name, start) {

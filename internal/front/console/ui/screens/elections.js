@@ -5,7 +5,7 @@ import { ask } from '../dialogs.js'
 import { count, date, duration } from '../format.js'
 import { clock, useLive, view } from '../live.js'
 import { Action, Flag, Missing, Name, Section } from '../parts.js'
-import { useMayChange } from '../rights.js'
+import { useMayForce } from '../rights.js'
 import { DetailsHead, ListScreen } from '../table.js'
 import { History, Holder, WaitQueue } from './contest.js'
 
@@ -45,7 +45,7 @@ function Details({ name = '' }) {
   const [offset, setOffset] = useState(0)
   /** @type {Live<Contest>} */
   const { data: election, problem } = useLive(view('election', { name, offset }))
-  const [mayTransfer, readOnly] = useMayChange('/elections', name, 'cd')
+  const [mayTransfer, readOnly] = useMayForce('/elections', name, Number(election?.holders.rows[0]?.token) > 0)
   const next = election?.waiters.rows[0]
   useCommands(
     { title: 'Show this election', url: urlOf(name), coord: coord.showElection(name), go: golang`info, err := election.Inspect(ctx, client, ${name})` },

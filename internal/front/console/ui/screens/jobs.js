@@ -6,7 +6,7 @@ import { ask } from '../dialogs.js'
 import { date, exactDuration } from '../format.js'
 import { nodeURL, useLive, view } from '../live.js'
 import { Action, Age, Copyable, Facts, Flag, Missing, Name, Section } from '../parts.js'
-import { useMayChange } from '../rights.js'
+import { ReadOnly, useRights } from '../rights.js'
 import { failure, send } from '../socket.js'
 import { DetailsHead, ListScreen } from '../table.js'
 import { Holder } from './contest.js'
@@ -26,7 +26,7 @@ const stopping = (name, token) => ({
 /** @type {(name: string, run: Party) => void} */
 const confirmStop = (name, run) => ask({
   title: `Stop the run of ${name}?`,
-  text: html`<bdi>${run.owner}</bdi> is told to stop, and the next start may run the job. Work that isn’t fenced may go on until its program notices.`,
+  text: html`<bdi>${run.owner}</bdi> is told to stop, and the next start may run the job. Work that isn’t fenced may go on until its program notices. A stopped run leaves no record, so the last result stays that of an earlier run.`,
   retype: name, button: 'Stop the run', done: 'The run was told to stop', command: stopping(name, run.token),
   async run(command) {
     const answer = await send(command)
@@ -54,7 +54,7 @@ const meanings = {
 function Details({ name = '' }) {
   /** @type {Live<Job>} */
   const { data: job, problem } = useLive(view('job', { name }))
-  const [mayStop, readOnly] = useMayChange('/once', name, 'd')
+  const { known, mayBelow } = useRights(`/once/${name}`)
   const { run, last } = job ?? {}
   useCommands(
     { title: 'Show this job', url: '/v1/once/' + encodeURIComponent(name), go: golang`job, _, err := coord.Ask(ctx, client, spec.ReadOnce, &spec.Named{Name: ${name}})` },
@@ -67,7 +67,9 @@ function Details({ name = '' }) {
     'Run by': html`<bdi>${last.owner}</bdi>`, Began: date(last.began), Took: took(last), Token: html`<code>${last.token}</code>`,
   }
   return html`
-    <${DetailsHead} name=${name}>${run && (mayStop ? html`<${Action} kind="danger" onClick=${() => confirmStop(name, run)}>Stop…<//>` : readOnly)}<//>
+    <${DetailsHead} name=${name}>
+      ${run && (mayBelow('d') ? html`<${Action} kind="danger" onClick=${() => confirmStop(name, run)}>Stop…<//>` : known && html`<${ReadOnly} path="/once/${name}" />`)}
+    <//>
     <p>${state(job)}</p>
     <p class="dim">${meanings[run?.overdue ? 'overdue' : job.state || 'damaged']}</p>
     ${run && html`<${Holder} party=${run} label="Run by" token="Token" />`}

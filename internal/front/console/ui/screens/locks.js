@@ -5,14 +5,17 @@ import { ask } from '../dialogs.js'
 import { count, date } from '../format.js'
 import { clock, useLive, view } from '../live.js'
 import { Action, Age, Finding, Flag, Missing, Name } from '../parts.js'
-import { useMayChange } from '../rights.js'
+import { useMayForce } from '../rights.js'
 import { href } from '../route.js'
 import { DetailsHead, ListScreen } from '../table.js'
 import { History, Holder, WaitQueue } from './contest.js'
 
 const longWait = 5 * 60_000 // as in view/attention.go
+const longHold = 3600_000 // as there
 const urlOf = (name = '') => '/v1/locks/' + encodeURIComponent(name)
-const waitsLong = (/** @type {Contest} */ lock) => clock.value - Date.parse(lock.waiters.rows[0]?.since) > longWait
+const older = (/** @type {Page<Party>} */ { rows }, age = 0) => clock.value - Date.parse(rows[0]?.since) > age
+const heldLong = (/** @type {Contest} */ lock) => !lock.slots && older(lock.holders, longHold)
+const waitsLong = (/** @type {Contest} */ lock) => older(lock.waiters, longWait) || (lock.waiters.total > 0 && heldLong(lock))
 const tokenOf = (/** @type {Contest} */ lock) => lock.holders.rows[0]?.token ?? lock.delayed?.token ?? lock.kept_after
 
 /** @type {(name: string, token: string) => Command} */
@@ -31,7 +34,8 @@ export function LockFindings({ page: { rows, deadlock } }) {
   const repairs = { [deadlock ? 'Break one of the locks' : 'If the holder hangs, break the lock']: coord.breakLock(lock.name, tokenOf(lock)) }
   return html`<${Finding} kind=${deadlock ? 'bad' : 'warn'} title=${deadlock ? 'Deadlock' : 'A long wait for a lock'} repairs=${repairs}>
     ${deadlock?.map(w => html`<p class="dim"><bdi>${w.owner}</bdi> waits for ${link(w.lock)}.</p>`) ??
-      html`<p class="dim">${count(lock.waiters.total)} waiting for ${link(lock.name)}, for up to <${Age} since=${lock.waiters.rows[0].since} />.</p>`}
+      html`<p class="dim">${count(lock.waiters.total)} waiting for ${link(lock.name)}, for up to <${Age} since=${lock.waiters.rows[0].since} />.
+        ${heldLong(lock) && html` It has been held for ${age(lock.holders)}.`}</p>`}
   <//>`
 }
 
@@ -48,7 +52,7 @@ function Details({ name = '' }) {
   const [offset, setOffset] = useState(0)
   /** @type {Live<Contest>} */
   const { data: lock, problem } = useLive(view('lock', { name, offset }))
-  const [mayBreak, readOnly] = useMayChange('/locks', name, 'd')
+  const [mayBreak, readOnly] = useMayForce('/locks', name)
   const token = lock && tokenOf(lock)
   useCommands(
     { title: 'Show this lock', url: urlOf(name), coord: coord.showLock(name), go: golang`info, err := lock.Inspect(ctx, client, ${name})` },

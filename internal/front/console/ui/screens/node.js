@@ -7,7 +7,7 @@ import { ask, Head } from '../dialogs.js'
 import { count, date, plural, size } from '../format.js'
 import { eventual, nodeURL, useLive, view } from '../live.js'
 import { Action, Age, Choice, Facts, Flag, Missing, Section, SessionLink } from '../parts.js'
-import { places, Places, towards, waysFrom } from '../places.js'
+import { places, Places, waysFrom } from '../places.js'
 import { ReadOnly, useRights } from '../rights.js'
 import { go, href } from '../route.js'
 import { send } from '../socket.js'
@@ -96,17 +96,19 @@ export function Viewer({ node, children }) {
     ${stat.data_length ? html`<${Code} label="Data" text=${text} />` : html`<p class="box empty dim">This node has no data.</p>`}`
 }
 
-/** Returns which changes the user may make at a path. A nearer rule may allow one below it. */
+/**
+ * Returns which changes the user may make at a path. An upload, or a child's name with slashes, can
+ * reach nodes with other ACLs, so only the rules count for these.
+ */
 function useChanges(path = '') {
   const [own, parent] = [useRights(path), useRights(path.replace(/\/[^/]*$/, '') || '/')]
-  const below = places.use().rows.some(p => towards(path, p.path) && /[cwd]/.test(p.perms))
   return {
     known: own.known,
     edit: own.may('w'),
     create: own.may('c') && parent.aclLets('c'),
-    addChild: own.mayBelow('c') || below,
+    addChild: own.rulesLet('c'),
     delete: path !== '/' && own.may('d') && parent.aclLets('d'),
-    upload: own.may('w') || own.mayBelow('c') || below,
+    upload: [...'cdwa'].some(own.rulesLet),
   }
 }
 
@@ -165,8 +167,8 @@ function Absent({ path, app, may, problem }) {
     <${Missing} problem=${problem} />
     ${problem?.status === 403 && html`<${Places} />`}
     ${problem?.status === 404 && html`<div class="tools">
-        ${may.create ? html`<${Action} onClick=${() => create(app, path)}>Create…<//><${Action} onClick=${() => upload(path)}>Upload…<//>`
-          : may.known && html`<${ReadOnly} path=${path} />`}
+        ${may.create && html`<${Action} onClick=${() => create(app, path)}>Create…<//>`}
+        ${may.upload ? html`<${Action} onClick=${() => upload(path)}>Upload…<//>` : may.known && html`<${ReadOnly} path=${path} />`}
       </div>
       <${History} path=${path} />`}`
 }

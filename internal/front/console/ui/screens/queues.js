@@ -5,7 +5,7 @@ import { ask, show } from '../dialogs.js'
 import { count, date, duration, plural } from '../format.js'
 import { clock, eventual, nodeURL, useLive, view } from '../live.js'
 import { Action, Age, Flag, Meter, Missing, Name } from '../parts.js'
-import { useMayChange } from '../rights.js'
+import { ReadOnly, useRights } from '../rights.js'
 import { href } from '../route.js'
 import { failure, send } from '../socket.js'
 import { DetailsHead, ListScreen } from '../table.js'
@@ -104,8 +104,7 @@ const questionsFor = name => ({
 function Details({ name = '' }) {
   /** @type {Live<{info: Queue, items: Item[], failed: FailedItem[]}>} */
   const { data, problem } = useLive(view('queue', { name }))
-  const [mayPush] = useMayChange('/queues', name, 'c')
-  const [mayDelete, readOnly] = useMayChange('/queues', name, 'd')
+  const [inItems, inFailed] = [useRights(`/queues/${name}/items`), useRights(`/queues/${name}/failed`)]
   const [taken, others] = [true, false].map(isTaken => data?.items.filter(i => !!i.taken === isTaken) ?? [])
   const failed = data?.failed[0]
   useCommands(
@@ -115,14 +114,18 @@ function Details({ name = '' }) {
   if (!data) return html`<${Missing} problem=${problem} />`
 
   const { info } = data
-  const [questions, mayMove] = [questionsFor(name), mayPush && mayDelete]
+  const questions = questionsFor(name)
+  const [mayPush, mayCancel, mayDrop] = [inItems.mayBelow('c'), inItems.mayBelow('d'), inFailed.mayBelow('d')]
+  const [mayFail, mayRetry] = [mayCancel && inFailed.mayBelow('c'), mayDrop && mayPush]
+  const readOnly = inItems.known && inFailed.known && !mayCancel && !mayDrop && html`<${ReadOnly} path="/queues/${name}/items" />`
+
   /** @type {Record<string, (item: Item) => Content>} */
   const actions = {
-    taken: i => mayMove && html`<${Action} kind="right danger" onClick=${() => questions.fail(i.id)}>Fail…<//>`,
+    taken: i => mayFail && html`<${Action} kind="right danger" onClick=${() => questions.fail(i.id)}>Fail…<//>`,
     failed: i => html`
-      ${mayMove && html`<${Action} kind="right" onClick=${() => questions.retry(i.id)}>Retry…<//>`}
-      ${mayDelete && html`<${Action} kind="danger" onClick=${() => questions.drop(i.id)}>Drop…<//>`}`,
-    others: i => mayDelete && html`<${Action} kind="right danger" onClick=${() => questions.cancel(i.id)}>Cancel…<//>`,
+      ${mayRetry && html`<${Action} kind="right" onClick=${() => questions.retry(i.id)}>Retry…<//>`}
+      ${mayDrop && html`<${Action} kind="danger" onClick=${() => questions.drop(i.id)}>Drop…<//>`}`,
+    others: i => mayCancel && html`<${Action} kind="right danger" onClick=${() => questions.cancel(i.id)}>Cancel…<//>`,
   }
   return html`
     <${DetailsHead} name=${name}>${mayPush ? html`<${Action} onClick=${questions.push}>Push…<//>` : readOnly}<//>
@@ -131,7 +134,7 @@ function Details({ name = '' }) {
     ${info.partial && html`<p class="warn">So many items are taken or wait for a retry that some taken ones may be missing here.</p>`}
     ${taken.length > 0 && html`<${Items} title="Taken" dir="/queues/${name}/items" items=${taken} total=${info.received} actions=${actions.taken} />`}
     ${failed && html`<${Items} title="Failed" dir="/queues/${name}/failed" items=${data.failed} total=${info.failed} actions=${actions.failed}>
-      ${mayMove && html`<${Action} kind="right" onClick=${() => questions.retryAll(info.failed)}>Retry all…<//>`}
+      ${mayRetry && html`<${Action} kind="right" onClick=${() => questions.retryAll(info.failed)}>Retry all…<//>`}
     <//>`}
     <${Items} title="Waiting" dir="/queues/${name}/items" items=${others} total=${Math.max(0, info.length - info.received)} actions=${actions.others} />`
 }
