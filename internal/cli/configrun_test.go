@@ -217,6 +217,7 @@ func TestConfigRunRollbackAdvice(t *testing.T) {
 		"version":      {"db", "config set shop limit=bad", true},
 		"direct write": {"db", "set /config/shop/limit bad", true},
 		"overwritten":  {"limit", "config set shop limit=bad", false},
+		"two versions": {"db", "config set shop tls=on limit=refused; config set shop limit=bad", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			endpoint := startMember(t)
@@ -228,9 +229,11 @@ func TestConfigRunRollbackAdvice(t *testing.T) {
 			run("set /config/shop/" + c.hotFix + " fixed")
 
 			done := make(chan result)
-			go func() { done <- run("config run shop --settle=0 --spread=0", "--", "sh", "-c", program) }()
+			go func() { done <- run("config run shop --settle=0 --spread=0", "--check", "test $LIMIT != refused", "--", "sh", "-c", program) }()
 			exec.Command("sh", "-c", "until [ -e began ]; do sleep 0.02; done").Run()
-			run(c.change)
+			for line := range strings.SplitSeq(c.change, ";") {
+				run(line)
+			}
 			said := (<-done).err
 			_, advice, advises := strings.Cut(said, "to roll back, run coord ")
 			advice, _, _ = strings.Cut(advice, "\n")

@@ -483,9 +483,9 @@ func configRollback(g *command.Globals) *cobra.Command {
 		Long: `Restore the values of an earlier version in one transaction, as a new version.
 
 Without VERSION, undo the last change. If values' nodes were written directly since the newest version, only those
-writes are undone. Otherwise that version's own change is undone, and earlier direct writes stay; a second rollback
-then repeats the change. With --key, only direct writes to those keys count; without any, the keys get their values
-from the version before the newest.
+writes are undone; if that version has changed one of their keys too, you must give VERSION. Otherwise that version's
+own change is undone, and earlier direct writes stay; a second rollback then repeats the change. With --key, only
+direct writes to those keys count; without any, the keys get their values from the version before the newest.
 
 Exit code 3: the version is no longer stored.`,
 		Example: "  coord config rollback shop 3 -m '50 was too much'\n  coord config rollback shop 3 --key limit",

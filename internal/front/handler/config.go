@@ -82,7 +82,7 @@ func DiffConfig(ctx context.Context, x Request, in *spec.AppVersions) (*spec.Con
 		Direct: len(keyChanges(direct, in.Key)) > 0, DirectUnnamed: a.Number < b.Number && inherited.Unnamed,
 	}
 	for _, d := range out.Changes {
-		if a.Number < b.Number && slices.Contains(inherited.Keys, d.Key) {
+		if a.Number < b.Number && slices.Contains(inherited.Keys, d.Key) && len(keyChanges(direct, &d.Key)) == 0 {
 			out.DirectKeys = append(out.DirectKeys, d.Key)
 		}
 	}

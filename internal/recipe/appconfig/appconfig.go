@@ -326,7 +326,7 @@ func (s *Settings) At(ctx context.Context, app string, number int64, o op.ReadOp
 		c.inherited.Unnamed = true
 	}
 	for _, n := range res.Nodes[1:] {
-		if op.Base(n.Path) == valuesName && json.Unmarshal(n.Data, &c.Values) == nil {
+		if op.Base(n.Path) == valuesName && json.Unmarshal(n.Data, &c.Values) == nil && c.Values != nil {
 			return c, nil
 		}
 	}

@@ -116,17 +116,17 @@ func (s *Settings) Rollback(ctx context.Context, app string, number int64, x Cha
 // keeps the direct writes from before that change; no version has such values, so their number is 0.
 func (s *Settings) previous(ctx context.Context, app string, c Config, keys []string) (Config, error) {
 	pending, inherited, err := s.Direct(ctx, app, c)
-	o := op.ReadOptions{Level: op.Eventual, MinZxid: c.Zxid}
+	pending = slices.DeleteFunc(pending, func(d Difference) bool { return keys != nil && !slices.Contains(keys, d.Key) })
 	switch {
 	case err != nil:
 		return Config{}, err
-	case slices.ContainsFunc(pending, func(d Difference) bool { return keys == nil || slices.Contains(keys, d.Key) }):
-		return s.At(ctx, app, c.Number, o)
+	case len(pending) > 0:
+		return s.beforeDirect(ctx, app, c, pending)
 	case c.Number < 2:
 		return Config{}, &op.Error{Code: op.NoNode, Outcome: op.Decided, Detail: app + " has no version before the current one"}
 	}
 
-	old, err := s.At(ctx, app, c.Number-1, o)
+	old, err := s.At(ctx, app, c.Number-1, op.ReadOptions{Level: op.Eventual, MinZxid: c.Zxid})
 	if err != nil || keys != nil {
 		return old, err
 	}

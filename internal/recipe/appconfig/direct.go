@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -28,6 +30,28 @@ func (s *Settings) Direct(ctx context.Context, app string, c Config) ([]Differen
 	return Diff(stored, c), stored.inherited, err
 }
 
+// beforeDirect returns the newest version, to undo the pending writes. It refuses if they touch
+// that version's own change: they may be its repair, and the rollback would bring the fault back.
+func (s *Settings) beforeDirect(ctx context.Context, app string, c Config, pending []Difference) (Config, error) {
+	o := op.ReadOptions{Level: op.Eventual, MinZxid: c.Zxid}
+	newest, err := s.At(ctx, app, c.Number, o)
+	if err != nil || c.Number < 2 {
+		return newest, err
+	}
+	older, err := s.At(ctx, app, c.Number-1, o)
+	if err != nil {
+		return newest, recipe.Unless(err, op.NoNode)
+	}
+
+	for _, d := range Diff(older, newest) {
+		if slices.ContainsFunc(pending, func(p Difference) bool { return p.Key == d.Key }) {
+			return newest, attempt.Refuse(op.Errorf(op.BadRequest,
+				"%s was changed by version %d, and then written directly; give the version to restore: %[2]d or %d", d.Key, c.Number, c.Number-1))
+		}
+	}
+	return newest, nil
+}
+
 // inherited returns what the version that p plans takes over from direct writes.
 func (s *Settings) inherited(ctx context.Context, p *plan) (in Inherited, err error) {
 	var last Config
@@ -40,7 +64,10 @@ func (s *Settings) inherited(ctx context.Context, p *plan) (in Inherited, err er
 			in.Keys = append(in.Keys, d.Key)
 		}
 	}
-	if unreadable(err) || len(marshal(in.Keys)) > maxDirect {
+	switch {
+	case unreadable(err): // nothing shows a direct write, so the author keeps the version
+		return Inherited{}, nil
+	case len(marshal(in.Keys)) > maxDirect:
 		return Inherited{Unnamed: true}, nil
 	}
 	return in, err

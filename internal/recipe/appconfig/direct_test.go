@@ -53,3 +53,24 @@ func TestDirectWritesTakeLittleSpace(t *testing.T) {
 		t.Errorf("a rollback to version 1: %+v, %v; want version 3", done.Version, err)
 	}
 }
+
+// TestRollbackAfterRepairByHand: a rollback without a number doesn't bring the bad value back.
+func TestRollbackAfterRepairByHand(t *testing.T) {
+	ctx, conn := t.Context(), recipetest.New(1).Guest()
+	s := appconfig.New(conn)
+	for _, limit := range []string{"20", "bad"} {
+		if _, err := s.Commit(ctx, "app", appconfig.Change{Values: map[string]*string{"limit": &limit}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := conn.Do(ctx, &op.Set{Path: "/config/app/limit", Data: []byte("25"), If: op.Always}); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, keys := range [][]string{nil, {"limit"}} {
+		_, err := s.Rollback(ctx, "app", appconfig.Previous, appconfig.Change{Keys: keys})
+		if !errors.Is(err, &op.Error{Code: op.BadRequest}) || !strings.Contains(err.Error(), "2 or 1") {
+			t.Errorf("a rollback of the keys %q: %v; want bad_request with both versions", keys, err)
+		}
+	}
+}
