@@ -1,0 +1,16 @@
+package planted
+
+func init() { bugs = append(bugs, hungBugs...) }
+
+// hungBugs are bugs in how hung work is shown and ended.
+var hungBugs = []bug{
+	{"every-run-overdue", "a start warns of a run that is within its period", []edit{
+		{"internal/recipe/once/once.go", `Overdue: s.Period == nil`, `Overdue: true`},
+	}, "coord/once"},
+	{"failed-item-loses-data", "an item that an operator fails loses its data", []edit{
+		{"internal/recipe/queue/remove.go", `Path: q.aside(to), Data: r.item.Data}`, `Path: q.aside(to)}`},
+	}, "internal/cli"},
+	{"failed-item-keeps-claim", "the worker of an item that an operator has failed can still renew it", []edit{
+		{"internal/recipe/queue/remove.go", `[]string{q.claim(id), q.item(id), q.count(id)}`, `[]string{q.item(id), q.count(id)}`},
+	}, "internal/cli"},
+}
