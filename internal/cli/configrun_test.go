@@ -218,6 +218,7 @@ func TestConfigRunRollbackAdvice(t *testing.T) {
 		"direct write": {"db", "set /config/shop/limit bad", true},
 		"overwritten":  {"limit", "config set shop limit=bad", false},
 		"two versions": {"db", "config set shop tls=on limit=refused; config set shop limit=bad", false},
+		"two kinds":    {"db", "config set shop tls=on limit=refused; set /config/shop/limit bad", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			endpoint := startMember(t)
@@ -229,7 +230,9 @@ func TestConfigRunRollbackAdvice(t *testing.T) {
 			run("set /config/shop/" + c.hotFix + " fixed")
 
 			done := make(chan result)
-			go func() { done <- run("config run shop --settle=0 --spread=0", "--check", "test $LIMIT != refused", "--", "sh", "-c", program) }()
+			go func() {
+				done <- run("config run shop --settle=0 --spread=0", "--check", "test $LIMIT != refused", "--", "sh", "-c", program)
+			}()
 			exec.Command("sh", "-c", "until [ -e began ]; do sleep 0.02; done").Run()
 			for line := range strings.SplitSeq(c.change, ";") {
 				run(line)

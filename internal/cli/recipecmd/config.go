@@ -483,7 +483,7 @@ func configRollback(g *command.Globals) *cobra.Command {
 		Long: `Restore the values of an earlier version in one transaction, as a new version.
 
 Without VERSION, undo the last change. If values' nodes were written directly since the newest version, only those
-writes are undone; if that version has changed one of their keys too, you must give VERSION. Otherwise that version's
+writes are undone; give VERSION if that version is the first, or has changed their keys too. Otherwise that version's
 own change is undone, and earlier direct writes stay; a second rollback then repeats the change. With --key, only
 direct writes to those keys count; without any, the keys get their values from the version before the newest.
 

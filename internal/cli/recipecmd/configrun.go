@@ -353,16 +353,15 @@ func (s *configRunner) run(ctx context.Context) error {
 // rollbackAdvice names the rollback that undoes the last change and nothing else. It returns "" if
 // there is none, or the cluster can't confirm it. Every machine prints it, so it works only once.
 func (s *configRunner) rollbackAdvice(ctx context.Context) string {
-	if s.inUse.Version > s.replaced.Version+1 { // the versions in between may be good
-		return ""
-	}
-
 	ctx, cancel := context.WithTimeout(ctx, s.a.Timeout)
 	defer cancel()
 	d, _, err := coord.Ask(ctx, s.a.Client, spec.DiffConfig, &spec.AppVersions{AppName: spec.AppName{App: s.app}, From: s.replaced.Version})
 	changes := appconfig.Diff(appconfig.Config{Values: s.replaced.Values}, appconfig.Config{Values: s.inUse.Values})
 	if err != nil || d.DirectUnnamed || len(changes) == 0 {
 		return ""
+	}
+	if versions := s.inUse.Version - s.replaced.Version; versions > 1 || (versions == 1 && d.Direct) {
+		return "" // of several changes, some may be good
 	}
 
 	words := fmt.Sprintf("config rollback --if-version %d", d.To)

@@ -120,13 +120,20 @@ func (s *Settings) previous(ctx context.Context, app string, c Config, keys []st
 	switch {
 	case err != nil:
 		return Config{}, err
-	case len(pending) > 0:
-		return s.beforeDirect(ctx, app, c, pending)
 	case c.Number < 2:
-		return Config{}, &op.Error{Code: op.NoNode, Outcome: op.Decided, Detail: app + " has no version before the current one"}
+		e := &op.Error{Code: op.NoNode, Outcome: op.Decided, Detail: app + " has no version before the current one"}
+		if len(pending) > 0 {
+			e.Detail += "; to undo the direct writes since, give the version 1"
+		}
+		return Config{}, e
 	}
 
-	old, err := s.At(ctx, app, c.Number-1, op.ReadOptions{Level: op.Eventual, MinZxid: c.Zxid})
+	o := op.ReadOptions{Level: op.Eventual, MinZxid: c.Zxid}
+	old, err := s.At(ctx, app, c.Number-1, o)
+	if err == nil && len(pending) > 0 {
+		newest, err := s.At(ctx, app, c.Number, o)
+		return newest, cmp.Or(err, mayUndo(pending, old, newest, keys))
+	}
 	if err != nil || keys != nil {
 		return old, err
 	}

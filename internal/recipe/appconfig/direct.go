@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/op"
 )
@@ -30,26 +29,19 @@ func (s *Settings) Direct(ctx context.Context, app string, c Config) ([]Differen
 	return Diff(stored, c), stored.inherited, err
 }
 
-// beforeDirect returns the newest version, to undo the pending writes. It refuses if they touch
-// that version's own change: they may be its repair, and the rollback would bring the fault back.
-func (s *Settings) beforeDirect(ctx context.Context, app string, c Config, pending []Difference) (Config, error) {
-	o := op.ReadOptions{Level: op.Eventual, MinZxid: c.Zxid}
-	newest, err := s.At(ctx, app, c.Number, o)
-	if err != nil || c.Number < 2 {
-		return newest, err
-	}
-	older, err := s.At(ctx, app, c.Number-1, o)
-	if err != nil {
-		return newest, recipe.Unless(err, op.NoNode)
-	}
-
+// mayUndo refuses to undo only the pending writes if the newest version has changed one of their
+// keys, or of those that the caller names. The writes may be its repair, and the rollback would
+// bring the fault back.
+func mayUndo(pending []Difference, older, newest Config, keys []string) error {
 	for _, d := range Diff(older, newest) {
-		if slices.ContainsFunc(pending, func(p Difference) bool { return p.Key == d.Key }) {
-			return newest, attempt.Refuse(op.Errorf(op.BadRequest,
-				"%s was changed by version %d, and then written directly; give the version to restore: %[2]d or %d", d.Key, c.Number, c.Number-1))
+		meant := slices.Contains(keys, d.Key) || slices.ContainsFunc(pending, func(p Difference) bool { return p.Key == d.Key })
+		if meant && !slices.Contains(newest.inherited.Keys, d.Key) {
+			return attempt.Refuse(op.Errorf(op.BadRequest,
+				"version %d has changed %s, and direct writes have followed; give the version to restore: %[1]d or %[3]d",
+				newest.Number, d.Key, older.Number))
 		}
 	}
-	return newest, nil
+	return nil
 }
 
 // inherited returns what the version that p plans takes over from direct writes.

@@ -58,15 +58,21 @@ func TestDirectWritesTakeLittleSpace(t *testing.T) {
 func TestRollbackAfterRepairByHand(t *testing.T) {
 	ctx, conn := t.Context(), recipetest.New(1).Guest()
 	s := appconfig.New(conn)
-	for _, limit := range []string{"20", "bad"} {
-		if _, err := s.Commit(ctx, "app", appconfig.Change{Values: map[string]*string{"limit": &limit}}); err != nil {
+	breakAndRepair := func(bad string) {
+		if _, err := s.Commit(ctx, "app", appconfig.Change{Values: map[string]*string{"limit": &bad}}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := conn.Do(ctx, &op.Set{Path: "/config/app/limit", Data: []byte("25"), If: op.Always}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := conn.Do(ctx, &op.Set{Path: "/config/app/limit", Data: []byte("25"), If: op.Always}); err != nil {
-		t.Fatal(err)
+
+	breakAndRepair("0")
+	if _, err := s.Rollback(ctx, "app", appconfig.Previous, appconfig.Change{}); !errors.Is(err, &op.Error{Code: op.NoNode}) {
+		t.Errorf("a rollback of the first version: %v; want no_node", err)
 	}
 
+	breakAndRepair("-1")
 	for _, keys := range [][]string{nil, {"limit"}} {
 		_, err := s.Rollback(ctx, "app", appconfig.Previous, appconfig.Change{Keys: keys})
 		if !errors.Is(err, &op.Error{Code: op.BadRequest}) || !strings.Contains(err.Error(), "2 or 1") {
