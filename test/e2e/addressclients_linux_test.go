@@ -106,13 +106,3 @@ func (r *addressProcess) times(event string) []time.Time {
 }
 
 func (r *addressProcess) saw(event string) bool { return len(r.times(event)) > 0 }
-
-// happensWithin polls other processes.
-func happensWithin(limit time.Duration, done func() bool) bool {
-	for end := time.Now().Add(limit); !done(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(end) {
-			return false
-		}
-	}
-	return true
-}

@@ -250,3 +250,13 @@ func (c *cluster) leader() *process {
 	c.t.Fatal("no member reports a leader")
 	return nil
 }
+
+// happensWithin polls other processes.
+func happensWithin(limit time.Duration, done func() bool) bool {
+	for end := time.Now().Add(limit); !done(); time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(end) {
+			return false
+		}
+	}
+	return true
+}

@@ -52,8 +52,10 @@ func TestSlowConnectionsHarmNobody(t *testing.T) {
 		conn.Write([]byte("x")) // one more byte, but still not a whole request
 	}
 	mustWork(t, c, p, conns)
-	if open := openConns(t, p); open < conns {
-		t.Errorf("the test needs %d open connections, but only %d are open", conns, open)
+
+	// A dial returns before the member has accepted the connection.
+	if !happensWithin(slowest, func() bool { return openConns(t, p) >= conns }) {
+		t.Errorf("the test needs %d open connections, but only %d are open", conns, openConns(t, p))
 	}
 	if grown := residentMiB(t, p) - before; grown > 256 {
 		t.Errorf("%d slow connections use %d MiB", conns, grown)
