@@ -512,7 +512,7 @@ func TestConsoleCountsLikeAPI(t *testing.T) {
 	}
 }
 
-// TestConsoleHungHolder: the warning stays when a waiter asks anew.
+// TestConsoleHungHolder: the warning stays when a waiter repeats its request.
 func TestConsoleHungHolder(t *testing.T) {
 	var now atomic.Int64
 	f := newFixture(t, func(c *Config) { c.Now = func() time.Time { return time.UnixMilli(now.Load()) } })

@@ -80,7 +80,6 @@ func (q *Queue) planRemoval(ctx context.Context, id string) (r removal, err erro
 		return r, err
 	}
 
-	// The claim is deleted first, as by a consumer. Recognised by access/finish.go.
 	o := op.ReadOptions{Level: op.Eventual, MinZxid: r.item.Zxid}
 	for _, path := range []string{q.claim(id), q.item(id), q.count(id)} {
 		res := r.item
@@ -111,7 +110,7 @@ func (q *Queue) planRemoval(ctx context.Context, id string) (r removal, err erro
 }
 
 // planFailed returns the operations that add the item of r to the failed ones. The last one
-// creates its About.
+// creates its About. Recognised by fsm/accepted.go.
 func (q *Queue) planFailed(ctx context.Context, id string, r removal, reason string) (ops []op.Op, err error) {
 	o := op.ReadOptions{Level: op.Eventual, MinZxid: r.item.Zxid}
 	exists := func(path string) bool {

@@ -29,7 +29,7 @@ type concern struct {
 const (
 	maxChecked = 10_000          // nodes of each kind, because every screen asks for this view
 	maxJobs    = maxChecked / 4  // a job has up to four nodes
-	longWait   = 5 * time.Minute // an HTTP waiter asks anew after 10; as in ../ui/screens/locks.js
+	longWait   = 5 * time.Minute // an HTTP waiter asks again after 10; as in ../ui/screens/locks.js
 	longHold   = time.Hour       // as there
 	longTaken  = time.Hour       // as in ../ui/screens/queues.js
 	oldBacklog = time.Hour       // as there, and in the alert CoordQueueBacklog
@@ -169,7 +169,7 @@ func nearQuota(x handler.Request, path string) bool {
 }
 
 // stuckLocks looks for a deadlock and long waits among the five locks with the longest waits.
-// A long hold with a waiter counts too, because a waiter that asks anew looks like a new one.
+// A long hold with a waiter counts too, because a waiter that asks again looks like a new one.
 func stuckLocks(ctx context.Context, x handler.Request) (all []concern, complete bool) {
 	if childCount(x, recipe.LocksDir) > maxChecked {
 		return nil, false
