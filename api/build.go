@@ -90,7 +90,7 @@ func (c *call) reserve(n int) error {
 
 // countAnswer counts a complete response. The error says why it can't be sent.
 func (c *call) countAnswer(n int) (taken int64, err error) {
-	if c.reserved {
+	if c.reserved || c.room != nil {
 		if taken, ok := c.s.frontend.Overdraw(c.who.Client, c.room, n); ok {
 			c.answerBytes += taken
 			return taken, nil

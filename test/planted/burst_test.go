@@ -6,6 +6,12 @@ func init() {
 		{"burst-txn-without-room", "a transaction is executed before its response has room", []edit{
 			{"api/txn.go", `c.reserve(expected)`, `c.reserve(0*expected)`},
 		}, "api"},
+		{"burst-frozen-keeps-room", "unread responses stop the other requests of their client", []edit{
+			{"internal/front/frontend/room.go", `overdueAfter = time.Second`, `overdueAfter = time.Hour`},
+		}, "api"},
+		{"burst-overdue-unbounded", "slow readers get rooms without end", []edit{
+			{"internal/front/frontend/room.go", `p.overdue+int64(r.expected) > answers.Total || `, ``},
+		}, "internal/front/frontend"},
 		{"burst-closes-stream", "a full member closes connections that are in use", []edit{
 			{"api/headersize.go", `c.SetIdle(state == http.StateIdle)`, `c.SetIdle(true)`},
 		}, "api"},

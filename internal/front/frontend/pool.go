@@ -48,6 +48,7 @@ type Pool struct {
 	loggedFull time.Time // when the log last said that the pool is full; not logged, because that line must not hide a leak
 
 	waiting []*Room // oldest first
+	overdue int64   // expected bytes of overdue rooms; not in used and held
 
 	// What clients hold beyond their shares; see overdraft.go. It isn't in used and held.
 	overdrafts map[Client]int64

@@ -14,6 +14,11 @@ import (
 // waits for that, because a burst of quick readers would otherwise be refused for the time that
 // their writes spend in the log.
 //
+// A room waits, is granted, may become overdue, and is released, which can happen in each state.
+// An overdue room has left its client's share, so that a frozen reader doesn't stop the client's
+// other requests. Its time runs from the grant, because a response behind an unread one on the same
+// connection isn't even built.
+//
 // A small response has the Room nil.
 type Room struct {
 	f        *Frontend
@@ -23,8 +28,8 @@ type Room struct {
 	over     chan struct{} // closed when it is granted, or released before that
 
 	// The pool's lock guards these.
-	granted, released bool
-	skipped           int
+	granted, overdue, released bool
+	timer                      *time.Timer // calls leaveShare; nil until the room is granted
 }
 
 // Reserve asks for room for a response of n bytes, and doesn't block. The caller must call Release.
@@ -53,25 +58,43 @@ func (p *Pool) grantLocked(r *Room) bool {
 
 	p.takeLocked(r.client, r.bytes)
 	r.granted = true
+	r.timer = time.AfterFunc(overdueAfter, r.leaveShare)
 	close(r.over)
 	return true
 }
 
-const maxSkips = 200
+const overdueAfter = time.Second
+
+// leaveShare makes the room overdue, or tries again later. Two bounds keep a burst of slow readers
+// within memory: overdue rooms fit into the size of Answers, and the unread responses leave space
+// for a full pool of new rooms below the limit of Overdraw.
+func (r *Room) leaveShare() {
+	p, answers := r.f.Rooms, r.f.Answers.Usage()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	switch {
+	case r.released:
+	case p.overdue+int64(r.expected) > answers.Total || answers.Used+p.Total > 2*answers.Total:
+		r.timer.Reset(overdueAfter)
+	default:
+		r.overdue = true
+		p.overdue += int64(r.expected)
+		p.giveLocked(r.client, r.bytes)
+		p.wakeLocked()
+	}
+}
 
 // wakeLocked grants the rooms of a client in the order of arrival, or small ones would starve a
-// large one. A room holds up other clients only after maxSkips, and if its own client has none.
+// large one. A room never holds up other clients, because it may be waiting for a frozen one.
 func (p *Pool) wakeLocked() {
 	if len(p.waiting) == 0 {
 		return
 	}
 
-	blocked, all := map[Client]bool{}, false
+	blocked := map[Client]bool{}
 	p.waiting = slices.DeleteFunc(p.waiting, func(r *Room) bool {
-		if !all && !blocked[r.client] && !p.grantLocked(r) {
-			r.skipped++
-			blocked[r.client], all = true, p.held[r.client] == 0 && r.skipped > maxSkips
-		}
+		blocked[r.client] = blocked[r.client] || !p.grantLocked(r)
 		return r.granted
 	})
 }
@@ -122,7 +145,10 @@ func (r *Room) Release() {
 	switch {
 	case r.released:
 		return
+	case r.overdue:
+		p.overdue -= int64(r.expected)
 	case r.granted:
+		r.timer.Stop()
 		p.giveLocked(r.client, r.bytes)
 	default:
 		p.waiting = slices.DeleteFunc(p.waiting, func(other *Room) bool { return other == r })
