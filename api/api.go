@@ -23,8 +23,8 @@
 //	access         who calls, and who may; auth checks the secrets of sessions, and guard is shared with the other front ends
 //	headers        the headers of coord; conditions, cors and poll have the standard ones
 //	problem        the response to an error
-//	memory         what a request that waits, or whose client is slow, counts for
-//	sharedbody     large responses are built once; build has the turns for those that can't be shared
+//	memory         what a request takes of the member's memory, and when it gives that back
+//	sharedbody     large responses are built once
 //
 // The routes:
 //

@@ -11,7 +11,6 @@ import (
 	"runtime/debug"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -32,27 +31,24 @@ import (
 
 // call is one HTTP request. It belongs to the goroutine that serves the request.
 type call struct {
-	s          *Server
-	w          http.ResponseWriter
-	r          *http.Request
-	who        access.Caller
-	leader     *agedStatus   // the member's status when the request arrived
-	match      *router.Route // nil if no route matches
-	route      *route        // serves match
-	arg        string        // the node's path, or the variables of the URL, such as {id}, joined by slashes
-	q          bind.Query
-	body       []byte
-	held       int64          // bytes of the body that are counted in the pool Bodies
-	counted    *frontend.Pool // in which the request is counted; may be nil
-	keyed      bool           // the request carries an idempotency key
-	weak       bool           // the response shows a state that isn't linearizable
-	weakTag    bool           // If-Match has a weak ETag
-	waited     time.Duration
-	bodyOver   bool // the body was read to its end, or timed out
-	replied    bool
-	broken     bool  // the request failed after its response had begun
-	overRate   error // see throttle
-	overBudget error // why the response didn't fit into the memory budget
+	s        *Server
+	w        http.ResponseWriter
+	r        *http.Request
+	who      access.Caller
+	leader   *agedStatus   // the member's status when the request arrived
+	match    *router.Route // nil if no route matches
+	route    *route        // serves match
+	arg      string        // the node's path, or the variables of the URL, such as {id}, joined by slashes
+	q        bind.Query
+	body     []byte
+	keyed    bool // the request carries an idempotency key
+	weak     bool // the response shows a state that isn't linearizable
+	weakTag  bool // If-Match has a weak ETag
+	waited   time.Duration
+	bodyOver bool // the body was read to its end, or timed out
+	replied  bool
+	broken   bool  // the request failed after its response had begun
+	overRate error // see throttle
 
 	// Limits of the state; see awaitState.
 	requestBytes int64
@@ -63,21 +59,14 @@ type call struct {
 
 	writes int // see charge
 
-	weight    int  // see weigh
-	building  bool // the call has a turn to build its response
-	onlySmall bool // see buildSmall
-
-	reserved bool           // reserve was called
-	room     *frontend.Room // may be nil
-
-	answerBytes int64       // see takeAnswer
-	shed        atomic.Bool // the member needs the memory of the state that the call holds; other goroutines set it
+	footprint
 }
 
 // serveHTTP serves a request. It does what all requests have in common: common headers, metrics and errors.
 func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	start := s.now()
 	c := &call{s: s, w: w, r: r, leader: s.status.at(s, start)}
+	c.owner = c
 	c.identify(access.RequestID{Server: s.ids, Number: s.lastID.Add(1)})
 	s.metrics.RequestBegan(metrics.HTTP)
 	defer s.metrics.RequestEnded(metrics.HTTP)
@@ -214,9 +203,7 @@ func (c *call) run() (err error) {
 	if err := c.authorize(); err != nil {
 		return err
 	}
-	defer c.releaseMemory()
-	defer c.endBuild()
-	defer func() { c.room.Release() }()
+	defer c.releaseAll()
 	if err := c.readBody(); err != nil {
 		return err
 	}
@@ -229,18 +216,6 @@ func (c *call) run() (err error) {
 		return cmp.Or(c.serveWhileAdmitted(c.route.serve), c.overBudget)
 	}
 	return cmp.Or(c.route.serve(c), c.overBudget)
-}
-
-// releaseMemory releases the body, and stops counting the request. Requests that may wait for a long time call it before they
-// wait.
-func (c *call) releaseMemory() {
-	if c.counted != nil {
-		c.counted.Give(c.who.Client, 1)
-	}
-	c.s.frontend.Bodies.Give(c.who.Client, c.held)
-	c.counted = nil
-	c.held = 0
-	c.body = nil
 }
 
 var errPanic = errors.New("panic")
@@ -406,33 +381,11 @@ const shortBody = 1024
 func (c *call) receive(limit int64) ([]byte, error) {
 	n := c.r.ContentLength
 	if n < 0 || n > shortBody {
-		return io.ReadAll(meteredBody{c, http.MaxBytesReader(c.w, c.r.Body, limit)})
+		return io.ReadAll(meteredBody{&c.footprint, http.MaxBytesReader(c.w, c.r.Body, limit)})
 	}
 	body := make([]byte, n)
-	_, err := io.ReadFull(meteredBody{c, c.r.Body}, body)
+	_, err := io.ReadFull(meteredBody{&c.footprint, c.r.Body}, body)
 	return body, err
-}
-
-// meteredBody counts the bytes of a body that have arrived, not the announced length. Otherwise, a client could use up the memory
-// budget by announcing much and sending little.
-type meteredBody struct {
-	c *call
-	r io.Reader
-}
-
-func (m meteredBody) Read(p []byte) (int, error) {
-	n, err := m.r.Read(p)
-	if m.c.hasFreeBody() {
-		return n, err
-	}
-	if full := m.c.s.frontend.Bodies.Take(m.c.who.Client, int64(n)); full != nil {
-		return 0, full
-	}
-	m.c.held += int64(n)
-	if m.c.held >= frontend.LargeAnswer { // a body with keep-alives is smaller
-		memory.Admit()
-	}
-	return n, err
 }
 
 func (c *call) bodyError(err error) error {

@@ -41,27 +41,6 @@ func (c *call) withPast(v *fsm.View, use func(*past.Reader) error) error {
 	return handler.ReadError(err)
 }
 
-// takeAnswer is Frontend.TakeAnswer for a call that takes several times, as one that reads an old state does. If the sum exceeds
-// what a client alone may have, a retry wouldn't help.
-func (c *call) takeAnswer(n int) (taken int64, err error) {
-	most := c.s.frontend.Answers.Alone()
-	if need := c.answerBytes + c.s.frontend.AnswerCost(n); need > most {
-		e := op.Errorf(op.TooLarge, "so many nodes have changed since then that this needs more than max-answer-memory allows (%d bytes); "+
-			"name a smaller subtree or a later time, or raise that option", most)
-		e.Limit, e.Have = most, need
-		return 0, e
-	}
-	taken, err = c.s.frontend.TakeAnswer(c.who.Client, n)
-	c.answerBytes += taken
-	return taken, err
-}
-
-// giveAnswer returns what takeAnswer has taken.
-func (c *call) giveAnswer(taken int64) {
-	c.answerBytes -= taken
-	c.s.frontend.Answers.Give(c.who.Client, taken)
-}
-
 // readPast is withPast for a state that is as fresh as the caller asks.
 func (c *call) readPast(use func(context.Context, *past.Reader) error) error {
 	v, err := c.view()

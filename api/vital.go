@@ -47,12 +47,6 @@ func (c *call) selectsVital() bool {
 	return c.route.vital || (q.Parse(c.r.URL.RawQuery) == nil && c.s.routes[c.match.Select(&q).Info].vital)
 }
 
-// count counts the request until releaseMemory is called.
-func (c *call) count() (err error) {
-	c.counted, err = c.takeOne(c.s.frontend.Requests)
-	return err
-}
-
 // takeOne counts the request in a pool, or in that of vital requests if the first is full. It returns the pool that it has used.
 func (c *call) takeOne(pool *frontend.Pool) (*frontend.Pool, error) {
 	client := c.who.Client
