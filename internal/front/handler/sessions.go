@@ -75,8 +75,9 @@ func addSessions(x Request, page *spec.Sessions, in *spec.SessionPage, leases bo
 }
 
 // MaySee reports whether a session is shown to the caller. If there are rules, only administrators see those of others.
+// A ZooKeeper client logs in after it has opened its session, so the account counts too.
 func MaySee(v *fsm.View, s fsm.Session, auth []op.Identity) bool {
-	return !v.Access().HasRules() || s.OpenedBy(auth) || v.Access().Administers(auth)
+	return !v.Access().HasRules() || s.OpenedBy(auth) || AccountOf(v, s, auth) != "" || v.Access().Administers(auth)
 }
 
 // ShowSession describes a session with its ephemeral nodes. Nodes that the caller may not read are only counted.
