@@ -115,6 +115,7 @@ func (c *call) whoami(*spec.None) error {
 	for _, id := range c.who.Auth {
 		out.Identities = append(out.Identities, spec.Identity(id))
 	}
+	out.Rights, out.MoreRights = c.s.guard.Rights(&c.who)
 	c.respondJSON(spec.WhoAmI.Status, out)
 	return nil
 }

@@ -14,16 +14,20 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
+// plainProblem is newProblem without the hints of the route, for an error inside a stream.
+func (c *call) plainProblem(err error) *spec.Problem {
+	p := problem.New(err, c.keyed)
+	p.Detail = problem.Detail(c.s.guard.Explain(&c.who, problem.Of(err).What))
+	return p
+}
+
 // newProblem returns the problem document for an error of this request.
 func (c *call) newProblem(err error) *spec.Problem {
-	p := problem.New(err, c.keyed)
+	p := c.plainProblem(err)
 	if h := p.Holder; h != nil {
 		h.HeldFor, h.ExpiresIn = handler.Since(c.s.now(), h.Since), c.timeLeft(c.r.Context(), h.Session)
 	}
 	e := problem.Of(err)
-	if told := c.s.guard.Explain(&c.who, e.What); told != e.What {
-		p.Detail = told.Detail
-	}
 	if e.What.Code == op.NodeExists && len(c.r.Header["If-None-Match"]) > 0 {
 		p.Status = http.StatusPreconditionFailed // RFC 9110, 13.1.2
 	}

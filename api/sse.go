@@ -247,7 +247,7 @@ func (w *watching) appendBookmark(b []byte) []byte {
 // appendReset appends a message after which the client must start again. The empty id makes an EventSource forget its position.
 // It then starts again from its URL, and not from the position that caused the reset.
 func (w *watching) appendReset(b []byte, err error) []byte {
-	b = append(append(b, "event: reset\nid\ndata: "...), encode.Marshal(problem.New(err, false))...)
+	b = append(append(b, "event: reset\nid\ndata: "...), encode.Marshal(w.c.plainProblem(err))...)
 	return append(b, '\n')
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/front/console"
 	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
@@ -65,30 +66,20 @@ func TestRefusalOutlastsUpgrade(t *testing.T) {
 	refused("shop")
 }
 
-// TestDeniedNamesAccountAndRecipe: over HTTP and WebSocket, denied says which rule is missing.
-func TestDeniedNamesAccountAndRecipe(t *testing.T) {
-	f := newClosed(t)
-	f.administer(&op.SetLevel{Level: fsm.MaxLevel}, &op.SetRule{Path: "/queues/jobs", ACL: teamRights})
-	f.administer(&op.SetRule{Path: "/queues/jobs/secret", ACL: only("ops")}, &op.SetRule{Path: "/app", ACL: teamRights})
-	conn := f.dial(wsJSON, "Authorization", "Bearer "+tokenOf("eve"))
-	f.converse(conn, `{"id":1,"op":"hello","session":{}}`)
+// TestTeamSeesItsZooKeeperSession: such a session gets its account only after it was opened.
+func TestTeamSeesItsZooKeeperSession(t *testing.T) {
+	f := newShared(t)
+	id := f.m.Do(t.Context(), &op.Request{Op: &op.OpenSession{Secret: op.Hash{1}, ZooKeeper: true}}).Session.ID
+	f.m.Do(t.Context(), &op.Request{Session: id, Auth: []op.Identity{{Scheme: "user", ID: "shop"}}, Op: &op.SetTimeout{Session: id}})
 
-	for request, want := range map[string]string{
-		"POST /v1/locks/a":                               "eve read or write on /locks/a;",
-		"POST /v1/locks/%2Fapp%2Fa":                      "eve read on /app/a,",
-		"POST /v1/queues/jobs/items":                     "eve read on /queues/jobs, but not write",
-		"GET /v1/nodes/queues/jobs/secret":               "secret: not permitted",
-		`{"id":2,"op":"lock","name":"a"}`:                "eve read or write on /locks/a;",
-		`{"id":3,"op":"get","path":"/waiting/queues/a"}`: "eve read or write on /queues/a;",
+	for _, target := range []string{
+		"/v1/sessions", "/v1/sessions/" + id.String(), console.ViewsPath + "sessions", console.ViewsPath + "session?name=" + id.String(),
 	} {
-		var got string
-		if method, target, ok := strings.Cut(request, " "); ok {
-			got = string(f.send(method, target, "", as("eve")).body)
-		} else {
-			got = f.converse(conn, request)
-		}
-		if !strings.Contains(got, want) {
-			t.Errorf("%s: got %s, want %q", request, got, want)
+		for account, want := range map[string]bool{"shop": true, "eve": false} {
+			r := f.send("GET", target, "", as(account))
+			if sees := r.StatusCode == 200 && strings.Contains(string(r.body), id.String()); sees != want {
+				t.Errorf("GET %s as %s: got %s; want the session: %t", target, account, r.body, want)
+			}
 		}
 	}
 }

@@ -129,7 +129,7 @@ func (c *call) undo(in *spec.Undo) error {
 			c.recordUndo(in, report, err)
 		}
 		c.failedInStream(err)
-		return out.end(undoEnd(report, err))
+		return out.end(c.undoEnd(report, err))
 	})
 }
 
@@ -150,17 +150,17 @@ func (c *call) recordUndo(in *spec.Undo, r *undo.Report, err error) {
 	c.s.guard.Record(&c.who, audit.Action{Op: "undo", Path: in.Path, Detail: detail}, res)
 }
 
-func undoEnd(r *undo.Report, err error) *spec.UndoEnd {
+func (c *call) undoEnd(r *undo.Report, err error) *spec.UndoEnd {
 	end := &spec.UndoEnd{Changes: r.Changes(), Deletions: r.Counts["delete"], Transactions: r.Steps, Lost: r.Lost, Notes: r.Notes, Warnings: r.Warnings}
 	refusal, refused := errors.AsType[*undo.Refusal](err)
 	switch {
 	case err == nil:
 		refusal = r.Refusal
 	case !refused:
-		end.Error = problem.New(err, false)
+		end.Error = c.plainProblem(err)
 	}
 	if refusal != nil {
-		end.Refusal = problem.New(&problem.Error{What: refusal.Err, Hint: refusal.Next}, false)
+		end.Refusal = c.plainProblem(&problem.Error{What: refusal.Err, Hint: refusal.Next})
 	}
 	return end
 }

@@ -41,6 +41,24 @@ func (a *policy) namesFrom(from, prefix string, auth []op.Identity) bool {
 	return false
 }
 
+// RulesNaming returns the paths of the first n rules that have an entry for the caller, in order.
+func (a *Access) RulesNaming(auth []op.Identity, n int) (paths []string) {
+	p := a.Policy.(*policy)
+	for id := range p.grantees(auth) {
+		end := len(paths) + n
+		for g := range p.grants.Ascend(grant{to: id}) {
+			if g.to != id || len(paths) == end {
+				break
+			}
+			paths = append(paths, g.path)
+		}
+	}
+
+	slices.Sort(paths)
+	paths = slices.Compact(paths)
+	return paths[:min(len(paths), n)]
+}
+
 // firstGrant returns the first grant that isn't below from, or the zero value.
 func (a *policy) firstGrant(from grant) grant {
 	for g := range a.grants.Ascend(from) {

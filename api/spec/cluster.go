@@ -64,7 +64,7 @@ var (
 	})
 	WhoAmI = newRoute[None, Caller](Info{
 		Method: "GET", Path: "/v1/whoami", ID: "whoami", Needs: Public, Headers: InSession,
-		Summary: "Show the identities that the caller has proven", Answer: "The identities.",
+		Summary: "Show the identities that the caller has proven, and what it may use", Answer: "The identities and their rights.",
 	})
 )
 
@@ -232,6 +232,15 @@ type Caller struct {
 	Identities []Identity    `json:"identities"`
 	Principal  string        `json:"principal" doc:"the owner of the caller's idempotency keys"`
 	Session    *op.SessionID `json:"session" doc:"null if the request acts in none"`
+	Rights     []PathRights  `json:"rights,omitzero" doc:"an entry for each rule that names the caller, by path; only / for an administrator, or without rules. Absent while the member loads its data"`
+	MoreRights bool          `json:"more_rights,omitempty" doc:"rights has only the first 1,000 entries"`
+}
+
+// PathRights is what a rule grants the caller. A deeper rule or an ACL can take that away.
+type PathRights struct {
+	Path   string `json:"path"`
+	Perms  string `json:"perms" doc:"letters of cdrwa"`
+	Prefix bool   `json:"prefix,omitempty" doc:"it covers all recipes whose paths begin with path"`
 }
 
 // Identity is an identity as in an access control list.

@@ -11,9 +11,10 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
-	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/protocol/acltext"
 	"github.com/coord-kv/coord/internal/protocol/rulekey"
+	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -52,10 +53,7 @@ func parseGrant(arg string) (spec.ACLEntry, error) {
 func grants(acl spec.ACL) string {
 	var all []string
 	for _, e := range acl {
-		who, right := e.Scheme+":"+e.ID, string(e.Perms)
-		if e.Scheme == "user" || e.Scheme == "world" {
-			who = e.ID
-		}
+		who, right := grantee(e.Scheme, e.ID), string(e.Perms)
 		for name, perms := range namedRights {
 			if perms == e.Perms {
 				right = name
@@ -64,6 +62,13 @@ func grants(acl spec.ACL) string {
 		all = append(all, command.Pasteable(who+"="+right))
 	}
 	return cmp.Or(strings.Join(all, " "), "(only administrators)")
+}
+
+func grantee(scheme, id string) string {
+	if scheme == "user" || scheme == "world" {
+		return id
+	}
+	return scheme + ":" + id
 }
 
 // ruleArgs formats a rule as the arguments of "rules set" after the path.
@@ -87,6 +92,13 @@ func noteScope(a *command.Invocation, r *spec.Rule) {
 		a.Note("* is no wildcard here, but part of a name. A rule covers everything below its path anyway; " +
 			"for names such as /queues/shop-jobs, see --prefix")
 	}
+
+	if r.Prefix {
+		name += "x"
+	}
+	if op.Parent(r.Path) == discovery.Dir && discovery.CheckName(name) != nil {
+		a.Warn("no service can match %s: a service's name has up to 63 characters a-z, 0-9 and inner hyphens", scope(r.Path, r.Prefix))
+	}
 }
 
 func setRule(g *command.Globals) *cobra.Command {
@@ -96,6 +108,9 @@ func setRule(g *command.Globals) *cobra.Command {
 		Short: "Set the rule of a path, replacing the one that it has",
 		Long: `Set the rule of a path, replacing the one that it has. The path needn't exist. A lock, a queue or another recipe is
 protected by the rule of its node, such as /locks/nightly or /queues/jobs.
+
+Only the nearest rule counts, so a new rule also overrides the one above it. The command warns of everybody who loses a
+permission, also with -q. To undo that, run it again and name them too.
 
 With --prefix, a PATH such as /queues/shop- covers every queue whose name begins with shop-. A prefix ends in a hyphen,
 and lies directly in the directory of a recipe. The rule of the exact name wins, and then the longest prefix.
@@ -123,6 +138,8 @@ x509:SUBJECT as openssl or Java prints it, x509:URI:NAME or x509:DNS:NAME. PERMI
 				}
 				in.ACL = append(in.ACL, e)
 			}
+
+			change := beginRuleChange(ctx, a, in.Path, prefix)
 			r, answer, err := coord.Ask(ctx, a.Client, spec.PutRule, &in)
 			if err != nil {
 				next := listAccountsCommand
@@ -133,8 +150,10 @@ x509:SUBJECT as openssl or Java prints it, x509:URI:NAME or x509:DNS:NAME. PERMI
 				return adminFailed(err, next, "set the rule of %s", in.Path)
 			}
 			a.Shown(answer.Body, r.Path+": "+ruleArgs(r))
+			err = a.Out.Flush() // before the notes
 			noteScope(a, r)
-			return nil
+			change.warn(r)
+			return err
 		}),
 	})
 	c.Flags().BoolVar(&prefix, "prefix", false, "cover all recipes whose paths begin with PATH, such as /queues/shop-")
@@ -158,6 +177,9 @@ func listRules(g *command.Globals) *cobra.Command {
 			rows := [][]string{{"PATH", "GRANTS"}}
 			for _, r := range l.Rules {
 				rows = append(rows, []string{r.Path, ruleArgs(&r)})
+				if r.Prefix && a.Output == "raw" { // scripts take each line of the output for a path
+					a.Note("%s is a prefix rule: set or remove it with --prefix", r.Path)
+				}
 			}
 			return wholeList(a, "rules", answer, rows)
 		}),
@@ -208,21 +230,25 @@ func describeRights(r *spec.Rights) string {
 
 // permWords returns letters of permissions as words, such as "read, write and create".
 func permWords(letters string) string {
-	var words []string
-	for _, word := range []string{"read", "write", "create", "delete", "administer"} {
-		if strings.Contains(letters, word[:1]) {
-			words = append(words, word)
-		}
+	perms, _ := spec.Perms(letters).Parse()
+	return acltext.Words(perms, "and")
+}
+
+// scope returns the path of a rule as messages show it.
+func scope(path string, prefix bool) string {
+	if prefix {
+		return rulekey.Text(rulekey.OfPrefix(path))
 	}
-	return phrase.List(words, "and")
+	return path
 }
 
 func removeRule(g *command.Globals) *cobra.Command {
 	var prefix bool
 	c := g.WithFlags(&cobra.Command{
-		Use:     "rm PATH",
-		Short:   "Remove the rule of a path",
-		Long:    "Remove the rule of a path. The next rule above applies then. The rule of / can only be removed last, which opens the cluster.",
+		Use:   "rm PATH",
+		Short: "Remove the rule of a path",
+		Long: "Remove the rule of a path. The next rule above applies then. The rule of / can only be removed last, which opens the cluster.\n" +
+			"The command warns of everybody who loses a permission, also with -q.",
 		Example: "  coord rules rm /app\n  coord rules rm /queues/shop- --prefix",
 		Args:    command.PathArgs(0),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
@@ -231,6 +257,7 @@ func removeRule(g *command.Globals) *cobra.Command {
 				route, rule = spec.DeletePrefixRule, "the rule of the prefix "+args[0]
 			}
 
+			change := beginRuleChange(ctx, a, args[0], prefix)
 			_, answer, err := coord.Ask(ctx, a.Client, route, &spec.NodePath{Path: args[0]})
 			if err != nil {
 				return adminFailed(err, listRulesCommand, "remove %s", rule)
@@ -241,7 +268,13 @@ func removeRule(g *command.Globals) *cobra.Command {
 				line += ": the cluster is open to every caller"
 			}
 			a.Shown(answer.Body, line)
-			return nil
+			err = a.Out.Flush() // before the warnings
+			if args[0] == op.Root {
+				a.Warn("the administrators of that rule lose their role; to manage accounts, rules, members and backups, use -e unix:DATA_DIR/admin.sock")
+			} else {
+				change.warn(change.ruleAt(ctx, change.covered))
+			}
+			return err
 		}),
 	})
 	c.Flags().BoolVar(&prefix, "prefix", false, "remove the rule that was set with --prefix")

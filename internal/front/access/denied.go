@@ -4,41 +4,88 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/protocol/acltext"
 	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/op"
 )
 
-// Explain returns e, or for a recipe that is denied to an account, a copy that says what the rules
-// grant on the recipe's own node. The error's path is often an internal node, where no rule belongs.
-// The text depends only on the caller's rights, so it reveals neither nodes nor other accounts.
+// Explain returns e, or if it is denied, a copy that names the caller and the missing permission.
+// The text has only the caller's own rights, so it reveals neither hidden nodes nor other accounts.
 func (g *Guard) Explain(c *Caller, e *op.Error) *op.Error {
-	if e == nil || e.Code != op.Denied || e.Detail != "" || c.account() == "" {
-		return e
-	}
-
-	node, rules := recipeNode(e.Path), g.Current()
-	may := func(p op.Perm) bool { return rules.Allows(node, c.Auth, p) }
-	if node == "" || rules.RuleFor(node).Path != rules.RuleFor(e.Path).Path {
-		return e
-	}
-
-	var format string
-	switch {
-	case !may(op.Read):
-		format = "no rule gives the account %s read or write on %s; an administrator can add one"
-	case !may(op.Write) || !may(op.Make) || !may(op.Remove):
-		format = "the rules give the account %s read on %s, but not write"
-	case !may(op.Admin) && node == e.Path:
-		format = "the rules give the account %s write on %s, but an ACL forbids this, or it needs admin, " +
-			"as removing a node with a quota does"
-	default:
+	if e == nil || e.Code != op.Denied {
 		return e
 	}
 
 	out := *e
-	out.Detail = fmt.Sprintf(format, c.account(), node)
+	switch {
+	case e.Detail == "" && e.Path == "":
+		out.Detail = c.name() + " needs admin on / for this, or the session belongs to another caller"
+	case e.Detail == "":
+		out.Detail = g.missing(c, e.Path)
+	case c.signedIn(): // some requests are refused before their credentials are read
+		out.Detail += " (the caller is " + c.name() + ")"
+	}
 	return &out
+}
+
+func (c *Caller) name() string {
+	if c.account() != "" {
+		return "the account " + c.account()
+	}
+	for _, id := range c.Auth {
+		if id.Issued() {
+			return strings.TrimSuffix(id.Scheme+":"+id.ID, ":")
+		}
+	}
+	return "a caller without an account"
+}
+
+// missing says what the caller lacks at path. It doesn't depend on the operation, because a recipe
+// that fails at its first read needs the permission to write too.
+func (g *Guard) missing(c *Caller, path string) string {
+	rules := g.Current()
+	has := allowed(rules, path, c)
+	lacks := op.AllPerm &^ op.Admin &^ has
+
+	// The path is often an internal node of a recipe, where no rule belongs.
+	node := recipeNode(path)
+	if node == "" || allowed(rules, node, c) != has {
+		node = path
+	}
+	if has == 0 {
+		return fmt.Sprintf("no rule gives %s read or write on %s; an administrator can add one", c.name(), node)
+	}
+
+	var reasons []string
+	if at, taken := g.takenByACL(c, has, path, node); taken != 0 {
+		reasons = append(reasons, fmt.Sprintf("the ACL of %s doesn't let %s %s", at, c.name(), acltext.Words(taken, "or")))
+	}
+	if lacks != 0 {
+		reasons = append(reasons, fmt.Sprintf("the rules give %s %s on %s, but not %s",
+			c.name(), acltext.Words(has, "and"), node, acltext.Words(lacks, "or")))
+	}
+
+	switch {
+	case reasons != nil:
+		return strings.Join(reasons, "; ")
+	case has == op.AllPerm:
+		return fmt.Sprintf("%s has admin on %s, but lacks a permission on a node below it", c.name(), node)
+	}
+	return fmt.Sprintf("the rules give %s write on %s, but this needs admin, as changing or removing a quota does, "+
+		"or delete on a node below it", c.name(), node)
+}
+
+// takenByACL returns the first of the paths that exists, and which of perms its ACL denies.
+func (g *Guard) takenByACL(c *Caller, perms op.Perm, paths ...string) (string, op.Perm) {
+	if v := g.stateNow(); v != nil {
+		for _, path := range paths {
+			if _, exists := v.Usage(path); exists {
+				return path, perms &^ permsWhere(func(p op.Perm) bool { return v.May(path, c.Auth, p) })
+			}
+		}
+	}
+	return "", 0
 }
 
 // recipeNode returns the node of the recipe that path belongs to, or "" if the path doesn't tell.
@@ -57,6 +104,9 @@ func recipeNode(path string) string {
 
 	if lock, ok := strings.CutPrefix(path, locknode.HistoryDir+"/"); ok { // a lock may have any path
 		return "/" + strings.TrimSuffix(lock, "/"+locknode.RecordPrefix)
+	}
+	if strings.HasPrefix(op.Base(path), "_c_") { // a contender for such a lock
+		return op.Parent(path)
 	}
 	return ""
 }

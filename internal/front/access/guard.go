@@ -136,7 +136,7 @@ var (
 	errSignIn       = op.Errorf(op.Unauthenticated, "this cluster requires a token or a client certificate")
 
 	// ErrNoAdministrator is the error for other callers of what only administrators may do.
-	ErrNoAdministrator = op.Errorf(op.Denied, "only administrators may do this")
+	ErrNoAdministrator = op.Errorf(op.Denied, "only administrators may do this: it needs admin in the rule of /")
 )
 
 // Split returns the arguments of Login for a token, or for "user:password".

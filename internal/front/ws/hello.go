@@ -65,7 +65,7 @@ func (c *conn) failHello(id uint64, err error) {
 	case op.BadRequest, op.UnknownField, op.TooLarge:
 		code = frame.CloseProtocol
 	}
-	c.end(ending{code: code, text: e.Code.String(), id: id, err: err})
+	c.end(ending{code: code, text: e.Code.String(), id: id, err: c.explain(err)})
 }
 
 // greetOnNewStack calls greet in a new goroutine. Opening a session may drive the member, which needs a large stack.

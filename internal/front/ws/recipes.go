@@ -209,7 +209,7 @@ func (c *conn) runRecipe(ctx context.Context, x *recipeConn, k *recipeRequest) {
 			c.lose(k, "broken", e.Detail)
 			return
 		case e.Code == op.Denied: // no retry would notice a loss
-			c.lose(k, e.Code.String(), e.Detail)
+			c.lose(k, e.Code.String(), c.s.guard.Explain(c.who(), e).Detail)
 			return
 		}
 		c.s.log.Debug("couldn't find out whether a lock is held", "connection", c.who().Request.String(), "error", err)

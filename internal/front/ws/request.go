@@ -453,11 +453,8 @@ func (c *conn) appendAnswer(r *request) (verb string, err error) {
 		c.end(ending{code: websocket.CloseNormalClosure})
 		return "bye", c.appendWritten(r)
 	case *recipeRequest:
-		if e, ok := r.err.(*op.Error); ok {
-			r.err = c.s.guard.Explain(c.who(), e)
-		}
 		if r.err != nil {
-			c.out.buf = c.codec.appendFailed(c.out.buf, f.id, r.err)
+			c.out.buf = c.codec.appendFailed(c.out.buf, f.id, c.explain(r.err))
 		} else {
 			c.out.buf = appendForm(c.out.buf, f.id, r.form)
 		}
@@ -467,6 +464,16 @@ func (c *conn) appendAnswer(r *request) (verb string, err error) {
 		return "ping", nil
 	}
 	panic("ws: unknown type of request")
+}
+
+// explain adds the caller and the missing permission to a denied error.
+func (c *conn) explain(err error) error {
+	told := *problem.Of(err)
+	if told.What.Code != op.Denied {
+		return err
+	}
+	told.What = c.s.guard.Explain(c.who(), told.What)
+	return &told
 }
 
 func (c *conn) appendReply(r *request, info op.ReadInfo, res *op.Result) {

@@ -210,7 +210,7 @@ func (c *conn) appendWatching(r *request, f *frame.Watch) error {
 		if w != nil {
 			c.remove(w)
 		}
-		c.out.buf = c.codec.appendFailed(c.out.buf, f.ID, err)
+		c.out.buf = c.codec.appendFailed(c.out.buf, f.ID, c.explain(err))
 		return err
 	}
 	c.show(w.pos)
@@ -367,7 +367,7 @@ func (c *conn) endWatch(w *subscription, err error) error {
 		c.s.log.Warn("watch ended with an error", "connection", c.who().Request.String(), "error", err)
 	}
 	c.remove(w)
-	c.out.buf = c.codec.append(c.out.buf, &frame.Ended{Watch: w.id, Pos: w.pos, Err: e})
+	c.out.buf = c.codec.append(c.out.buf, &frame.Ended{Watch: w.id, Pos: w.pos, Err: c.s.guard.Explain(c.who(), e)})
 	return c.appended()
 }
 

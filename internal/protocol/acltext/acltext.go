@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -52,3 +53,14 @@ func Parse(s string) (op.ACL, error) {
 
 // Masked reports whether the state machine has hidden the hash of a password in the entry.
 func Masked(a op.ACL) bool { return a.Scheme == "digest" && strings.HasSuffix(a.ID, ":x") }
+
+// Words returns permissions as a list for a message, such as "read, write and create".
+func Words(perms op.Perm, conjunction string) string {
+	var words []string
+	for _, word := range []string{"read", "write", "create", "delete", "administer"} {
+		if strings.Contains(perms.String(), word[:1]) {
+			words = append(words, word)
+		}
+	}
+	return phrase.List(words, conjunction)
+}

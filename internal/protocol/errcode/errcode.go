@@ -116,7 +116,7 @@ var table = map[op.Code]Info{
 	},
 	op.Denied: {
 		Title: "Not permitted", Status: 403, Exit: 6, ZooKeeper: -102,
-		HTTP:    "GET /v1/nodes{path}?acl shows the permissions, and GET /v1/whoami your identities. If there are rules, they must allow it too.",
+		HTTP:    "GET /v1/whoami shows your identities, and what the rules let you use. Ask an administrator for what is missing.",
 		Command: "coord whoami",
 		Go:      "Ask an administrator of the node for the permission, or connect as a user who has it.",
 	},
