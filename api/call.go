@@ -207,6 +207,9 @@ func (c *call) run() (err error) {
 	if err := c.readBody(); err != nil {
 		return err
 	}
+	if err := c.throttleBytes(); err != nil {
+		return err
+	}
 	if !c.route.uncounted { // counted only after the body has arrived: a slow sender shouldn't use up the limit
 		if err := c.count(); err != nil {
 			return err
@@ -535,7 +538,7 @@ func (c *call) proposeWithKey(session op.SessionID, key *op.Key, o op.Op) (*op.R
 		return nil, err
 	}
 	c.setKeyed(key)
-	if err := c.checkRate(session, o); err != nil {
+	if err := cmp.Or(c.checkKey(key, o), c.checkRate(session, o)); err != nil {
 		return nil, err
 	}
 	ctx, cancel := c.withTimeout()

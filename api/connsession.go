@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"path"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -94,16 +95,31 @@ func (x *conn) Renew(ctx context.Context) error {
 //
 // The connection makes a claim, so the caller must pass the result of its recipe to
 // undoIfUndelivered. hold is as for BeginClaim.
-func (c *call) sessionForAcquire(dir string, ttl time.Duration, hold bool) (*conn, error) {
+func (c *call) sessionForAcquire(dir string, ttl, wait time.Duration, hold bool) (*conn, error) {
 	x, err := c.namedSession(ttl)
 	if err != nil {
 		return nil, err
 	}
-	if err := x.beginAcquiring(dir, ttl, hold); err != nil {
+
+	if hold {
+		wait = handler.AsLongAsConnected
+	}
+	err = c.takeSlot(wait, hold && x.holdsAgain(dir))
+	if err == nil {
+		err = x.beginAcquiring(dir, ttl, hold)
+	}
+	if err != nil {
 		x.close()
 		return nil, err
 	}
 	return x, nil
+}
+
+// holdsAgain reports whether the session already has the instance or the group's member that the
+// request names, as it does after a failover.
+func (x *conn) holdsAgain(dir string) bool {
+	v := x.State()
+	return x.ID != 0 && v != nil && v.Owner(op.Join(dir, path.Base(x.c.arg))) == x.ID
 }
 
 // beginAcquiring is the second half of sessionForAcquire, after namedSession.

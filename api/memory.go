@@ -10,6 +10,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/memory"
+	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/op"
@@ -19,16 +20,17 @@ import (
 //
 //  1. The bytes of its body (meteredBody), and then a place among the requests (count). A held
 //     instance gives both back before it waits (releaseRequest).
-//  2. A place among the waiting requests (takePoll).
+//  2. One of its account's connections (takeSlot), and a place among the waiting requests (takePoll).
 //  3. Room for a response that it can't drop. A receive gives that back before a long wait.
 //  4. A turn to build a large response (weigh). It gives that back before it waits or writes.
 //  5. The bytes of the response (countAnswer), and the state that it has read (hold).
 //
-// The function that takes 2 or 5 gives it back, and releaseAll gives back the rest.
+// The function that calls takePoll or takes 5 gives that back, and releaseAll gives back the rest.
 type footprint struct {
 	owner       *call          // embeds the footprint; its client must not change while anything is taken
 	held        int64          // bytes in the pool Bodies
 	counted     *frontend.Pool // has the request's place; may be nil
+	slot        access.Slot    // at most one for a request
 	room        *frontend.Room // at most one for a request; nil for a small response
 	answerBytes int64          // bytes in the pool Answers
 	overBudget  error          // why countAnswer has failed; the request ends with it
@@ -43,6 +45,7 @@ func (m *footprint) releaseAll() {
 	m.room.Release()
 	m.endBuild()
 	m.releaseRequest()
+	m.owner.s.guard.Disconnect(m.slot)
 }
 
 // releaseRequest frees the body and the request's place. It may be called more than once.
@@ -88,14 +91,28 @@ func (c *call) takePoll() (give func(), err error) {
 	polls, client := c.s.frontend.Polls, c.who.Client
 	size := len(c.r.RequestURI) + c.headerSize()
 	if err := polls.TakeWith(client, size); err != nil {
-		// Idle connections of refused clients would fill the room that is kept for probes, keep-alives and the operator. A connection
-		// of HTTP/2 has other requests too.
-		if c.r.ProtoMajor == 1 {
-			c.setHeader("Connection", "close")
-		}
-		return nil, err
+		return nil, c.closeAfter(err)
 	}
 	return func() { polls.GiveWith(client, size) }, nil
+}
+
+// takeSlot counts a request that waits or holds as a connection of its account; see Guard.Connect.
+// It comes before the request opens a lease, so that a refusal costs no write.
+func (c *call) takeSlot(wait time.Duration, resumes bool) (err error) {
+	if wait == 0 {
+		return nil
+	}
+	c.slot, err = c.s.guard.Connect(&c.who, resumes)
+	return c.closeAfter(err)
+}
+
+// closeAfter returns refusal, and ends the connection unless that is nil. Idle connections of refused
+// clients would fill the room that is kept for probes, keep-alives and the operator.
+func (c *call) closeAfter(refusal error) error {
+	if refusal != nil && c.r.ProtoMajor == 1 { // a connection of HTTP/2 has other requests too
+		c.setHeader("Connection", "close")
+	}
+	return refusal
 }
 
 // reserve waits for room for a response of about n bytes. It is for a call that can't simply drop

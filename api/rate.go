@@ -4,16 +4,23 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/op"
 )
 
+// isLimited reports whether an account's limits on writes apply to the request.
+func (c *call) isLimited() bool {
+	r := c.route
+	return r.spec.Method != http.MethodGet && r.spec.Needs == spec.ByRules && !r.unthrottled
+}
+
 // throttle counts a write for the rate of its account. If only the operation shows whether it is a
 // release, the refusal is left to checkRate.
 func (c *call) throttle() error {
-	if c.route.spec.Method == http.MethodGet || c.route.unthrottled {
+	if !c.isLimited() {
 		return nil
 	}
 
@@ -38,7 +45,37 @@ func (c *call) checkRate(session op.SessionID, o op.Op) error {
 	return c.overRate
 }
 
-const failedReleasePause = 250 * time.Millisecond
+// throttleBytes counts the body for the byte rate of its account. The body has been read, because
+// an earlier refusal would break the connection, and leave the client in doubt about its write.
+func (c *call) throttleBytes() error {
+	if !c.isLimited() {
+		return nil
+	}
+
+	if err := c.s.guard.CheckBytes(&c.who, len(c.body)); err != nil {
+		c.releaseRequest()
+		c.slowLoop()
+		return err
+	}
+	c.s.guard.ChargeBytes(&c.who, len(c.body))
+	return nil
+}
+
+// checkKey is Guard.CheckKey for the first write of a request. key may be nil.
+func (c *call) checkKey(key *op.Key, o op.Op) error {
+	if key == nil || !c.isLimited() {
+		return nil
+	}
+	return c.s.guard.CheckKey(&c.who, key, o)
+}
+
+const loopPause = 250 * time.Millisecond
+
+// slowLoop delays an error, in case the client repeats its request at once.
+func (c *call) slowLoop() {
+	_ = wakeup.Sleep(c.r.Context(), loopPause) // the response is the same
+	c.waited += loopPause
+}
 
 // slowFailure counts a release that has failed, and delays its response above the rate. No grant
 // bounds a loop of those. Refusing further releases would harm the account's other programs.
@@ -48,7 +85,6 @@ func (c *call) slowFailure(err error) {
 	}
 
 	if problem.Of(err).What.Outcome == op.Decided && c.s.guard.FailsTooOften(&c.who) {
-		_ = wakeup.Sleep(c.r.Context(), failedReleasePause) // the response is the same
-		c.waited += failedReleasePause
+		c.slowLoop()
 	}
 }

@@ -49,6 +49,14 @@ func (c *call) watch(in *spec.Watching) error {
 
 func (w *watching) serve(sse bool) error {
 	c := w.c
+	wait := w.wait
+	if sse {
+		wait = handler.AsLongAsConnected
+	}
+	if err := c.takeSlot(wait, false); err != nil {
+		return err
+	}
+
 	give, err := c.takePoll()
 	if err != nil {
 		return err

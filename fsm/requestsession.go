@@ -67,8 +67,10 @@ func (m *machine) account(s *session, alive bool) {
 		include(&m.epoch, &m.requestSessions, requestSession{s.request, s.id}, alive)
 	case alive:
 		m.addUsage(s.client, 1, 0)
+		m.countLogin(s.profile, +1)
 	default:
 		m.addUsage(s.client, -1, 0)
+		m.countLogin(s.profile, -1)
 	}
 }
 

@@ -41,6 +41,17 @@ type SetAccount struct {
 	Rate int32 // writes a second at each member; 0 for no limit
 }
 
+// LimitAccount changes the limits of an existing account. 0 removes a limit, and a negative number
+// keeps it. It needs state version 10.
+type LimitAccount struct {
+	Name        string
+	Rate        int32 // as in SetAccount
+	Sessions    int64 // and leases, in the cluster
+	Results     int64 // bytes of the responses that are stored for retries
+	Connections int64 // that last, and waiting requests, at each member
+	ByteRate    int64 // bytes a second in large writes at each member
+}
+
 // RemoveAccount removes an account with its tokens and its entries in rules. The error for a missing account is no_node.
 type RemoveAccount struct{ Name string }
 
@@ -72,6 +83,7 @@ type SetRule struct {
 type RemoveRule struct{ Path string }
 
 func (*SetAccount) Verb() Verb    { return VerbSetAccount }
+func (*LimitAccount) Verb() Verb  { return VerbLimitAccount }
 func (*RemoveAccount) Verb() Verb { return VerbRemoveAccount }
 func (*AddToken) Verb() Verb      { return VerbAddToken }
 func (*RemoveToken) Verb() Verb   { return VerbRemoveToken }
@@ -93,6 +105,18 @@ func DecodeToken(r *wire.Reader) Token {
 
 func (x *SetAccount) append(b []byte) []byte { return wire.Int(wire.String(b, x.Name), int64(x.Rate)) }
 func (x *SetAccount) decode(d *decoder)      { x.Name, x.Rate = d.String(), d.Int32() }
+
+func (x *LimitAccount) append(b []byte) []byte {
+	b = wire.String(b, x.Name)
+	for _, n := range [...]int64{int64(x.Rate), x.Sessions, x.Results, x.Connections, x.ByteRate} {
+		b = wire.Int(b, n)
+	}
+	return b
+}
+
+func (x *LimitAccount) decode(d *decoder) {
+	*x = LimitAccount{d.String(), d.Int32(), d.Int(), d.Int(), d.Int(), d.Int()}
+}
 
 func (x *RemoveAccount) append(b []byte) []byte { return wire.String(b, x.Name) }
 func (x *RemoveAccount) decode(d *decoder)      { x.Name = d.String() }

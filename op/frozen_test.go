@@ -94,6 +94,7 @@ var frozen = []struct {
 		"1901ac0202a09c01904e"},
 	{&SetAccount{Name: "a", Rate: 5}, "1a01610a"},
 	{&RemoveAccount{Name: "a"}, "1b0161"},
+	{&LimitAccount{"a", -1, 0, 1, 2, 3}, "2d01610100020406"},
 	{&AddToken{Account: "a", Token: Token{"b", Hash{7}, 5}},
 		"1c0161016207000000000000000000000000000000000000000000000000000000000000000a"},
 	{&RemoveToken{Account: "a", Name: "b"}, "1d01610162"},

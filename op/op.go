@@ -54,6 +54,7 @@ const (
 	VerbRaiseSequence
 	VerbReceive
 	VerbAsZooKeeper
+	VerbLimitAccount
 	numVerbs
 )
 
@@ -71,6 +72,7 @@ var verbNames = [numVerbs]string{
 	VerbClearHistory: "clear_history",
 	VerbReplay:       "replay", VerbOpenStandby: "open_standby",
 	VerbRaiseSequence: "raise_sequence", VerbReceive: "receive", VerbAsZooKeeper: "as_zookeeper",
+	VerbLimitAccount: "limit_account",
 }
 
 // String returns the verb's stable name, such as "create".
@@ -96,7 +98,9 @@ func (v Verb) Internal() bool {
 }
 
 // Administrative reports whether the verb changes the cluster itself, not its data. Such verbs need state version 2.
-func (v Verb) Administrative() bool { return v >= VerbSetAccount && v <= VerbInitMembers }
+func (v Verb) Administrative() bool {
+	return (v >= VerbSetAccount && v <= VerbInitMembers) || v == VerbLimitAccount
+}
 
 // Reads reports whether the verb returns data and changes nothing. The conditions Check, Holder and Term return no data.
 func (v Verb) Reads() bool { return v >= VerbGet && v <= VerbRank }
@@ -487,6 +491,8 @@ func newOp(v Verb) Op {
 		return new(SetDeadlines)
 	case VerbSetAccount:
 		return new(SetAccount)
+	case VerbLimitAccount:
+		return new(LimitAccount)
 	case VerbRemoveAccount:
 		return new(RemoveAccount)
 	case VerbAddToken:

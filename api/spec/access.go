@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -47,7 +48,11 @@ var (
 	})
 	PutAccount = newRoute[AccountSettings, Account](Info{
 		Method: "PUT", Path: "/v1/accounts/{id}", ID: "putAccount", Needs: Administrator, Headers: administering,
-		Summary: "Create an account, or set its rate", Detail: "A new account has no tokens and no permissions.", Answer: "The account.",
+		Summary: "Create an account, or set its rate", Detail: "A new account has no tokens and no permissions. An existing one keeps its other limits.", Answer: "The account.",
+	})
+	LimitAccount = newRoute[AccountLimits, Account](Info{
+		Method: "PATCH", Path: "/v1/accounts/{id}", ID: "limitAccount", Needs: Administrator, Headers: administering,
+		Summary: "Change the limits of an account", Detail: "The limits that the request leaves out stay.", Answer: "The account.",
 	})
 	DeleteAccount = newRoute[AccountName, DeletedName](Info{
 		Method: "DELETE", Path: "/v1/accounts/{id}", ID: "deleteAccount", Needs: Administrator, Headers: administering,
@@ -147,6 +152,16 @@ type AccountSettings struct {
 	Rate int `json:"rate" min:"0" max:"10000000" doc:"writes a second at each member; 0 for no limit"`
 }
 
+// AccountLimits has the parameters of LimitAccount.
+type AccountLimits struct {
+	AccountName
+	Rate        *int64 `json:"rate" min:"0" max:"10000000" doc:"writes a second at each member; 0 for no limit"`
+	Sessions    *int64 `json:"sessions" min:"0" max:"1000000000" doc:"sessions and leases in the cluster; 0 for no limit"`
+	Results     *int64 `json:"results" min:"0" max:"1099511627776" doc:"bytes of the responses that are stored for retries; 0 for no limit"`
+	Connections *int64 `json:"connections" min:"0" max:"1000000000" doc:"lasting connections, streams and waiting requests at each member; 0 for no limit"`
+	ByteRate    *int64 `json:"byte_rate" min:"0" max:"1099511627776" doc:"bytes a second in writes above 16 KiB at each member; 0 for no limit"`
+}
+
 // TokenName names a token of an account.
 type TokenName struct {
 	AccountName
@@ -174,10 +189,11 @@ type Accounts struct {
 
 // Account is an identity that callers prove with a token.
 type Account struct {
-	Name          string         `json:"name"`
-	Administrator bool           `json:"administrator" doc:"the rule of / makes it one"`
-	Rate          int            `json:"rate" doc:"writes a second at each member; 0 for no limit"`
-	Tokens        []AccountToken `json:"tokens"`
+	Name          string           `json:"name"`
+	Administrator bool             `json:"administrator" doc:"the rule of / makes it one"`
+	Rate          int              `json:"rate" doc:"writes a second at each member; 0 for no limit"`
+	Tokens        []AccountToken   `json:"tokens"`
+	Limits        *room.AccountUse `json:"limits,omitempty" doc:"its other limits, and its use of them"`
 }
 
 // AccountToken describes a token.

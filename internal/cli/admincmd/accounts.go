@@ -208,45 +208,6 @@ func tokensCell(tokens []spec.AccountToken) string {
 	return cmp.Or(strings.Join(all, ", "), "-")
 }
 
-func setAccount(g *command.Globals) *cobra.Command {
-	var in spec.AccountSettings
-	c := &cobra.Command{
-		Use:   "set ACCOUNT --rate N",
-		Short: "Limit the writes of an account",
-		Long: `Limit the writes of an account. Further writes get rate_limited; commands and the Go client then wait and retry.
-
-Opening a session and a request to a recipe's route count as one write. The Go client runs recipes itself, so each of its
-writes counts. Keep-alives, renewals, releases, acknowledgements and resuming a session pass an exhausted rate.
-
-A transaction counts once for each write in its branch with more writes, and a configuration once for each changed key.
-Such a request is accepted whole, and the account's next writes are refused until the rate has made up for it.`,
-		Example: "  coord accounts set shop --rate 500",
-		Args:    positional("name of the account"),
-		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
-			if !a.Cmd.Flags().Changed("rate") {
-				return command.UsageError(a.Cmd, errors.New("--rate is required"))
-			}
-			in.AccountName = accountName(args[0])
-			var answer *coord.Answer
-			_, err := readAccount(ctx, a, in.AccountName) // a misspelt name must not create an account
-			if err == nil {
-				_, answer, err = coord.Ask(ctx, a.Client, spec.PutAccount, &in)
-			}
-			switch {
-			case err != nil:
-				return adminFailed(err, listAccountsCommand, "set the rate of %q", in.Account)
-			case in.Rate == 0:
-				a.Shown(answer.Body, in.Account+" has no limit")
-			default:
-				a.Shown(answer.Body, fmt.Sprintf("%s is limited to %d writes a second at each member", in.Account, in.Rate))
-			}
-			return nil
-		}),
-	}
-	command.ParamFlags(c, &in)
-	return g.WithFlags(c)
-}
-
 func removeAccount(g *command.Globals) *cobra.Command {
 	var yes bool
 	c := &cobra.Command{

@@ -1,13 +1,14 @@
 // Package access is the part of access control that front ends do: it checks tokens, refuses callers that the cluster
-// doesn't know, limits the rates of accounts, and reports to the audit log. It knows no protocol. Rights on nodes aren't
+// doesn't know, applies the limits of accounts, and reports to the audit log. It knows no protocol. Rights on nodes aren't
 // checked here, but only in the state machine.
 //
 // A front end takes these steps:
 //
 //  1. Make a [Caller], and pass its certificate to [Guard.Certify] and its credentials to [Guard.Login].
-//  2. [Guard.Admit] the caller. If the connection or request may last, [Guard.Follow] it.
+//  2. [Guard.Admit] the caller. If the connection or request may last, [Guard.Follow] and [Guard.Connect] it.
 //  3. [Guard.Throttle] each write and each new session, and [Guard.Charge] a transaction. Send the request with [Guard.Do], or
 //     between [Guard.Begin] and [Write.End]. Refuse no write that [Guard.Finishes].
+//     A large write also needs [Guard.CheckBytes], and an idempotency key [Guard.CheckKey].
 //  4. [Guard.Count] each request, and report errors to [Guard.Failed].
 package access
 
@@ -56,6 +57,8 @@ type Guard struct {
 	cfg       Config
 	selector  audit.Selector
 	rates     rates
+	conns     conns
+	flows     flows
 	followers followers
 	strangers strangers
 	renamed   renamed
@@ -64,7 +67,7 @@ type Guard struct {
 
 // New returns a guard.
 func New(c Config) *Guard {
-	g := &Guard{cfg: c}
+	g := &Guard{cfg: c, conns: conns{of: map[string]int64{}}, flows: flows{of: map[string]flow{}}}
 	g.selector = audit.Selector{Writes: c.AuditWrites, Owner: g.owner, IsTTL: g.isTTL, Leader: g.leader}
 	return g
 }

@@ -15,6 +15,10 @@ import (
 // Do sends a request with the caller's identities, and records it in the audit log if necessary.
 func (g *Guard) Do(ctx context.Context, c *Caller, r *op.Request) *op.Result {
 	w := g.Begin(c, r)
+	if err := g.checkSessions(c, r); err != nil {
+		return &op.Result{Err: err}
+	}
+
 	res := g.cfg.Member.Do(ctx, r)
 	w.End(res)
 	return res

@@ -110,6 +110,8 @@ func (s *Selector) action(session op.SessionID, o op.Op) (a Action, recorded boo
 		a.Detail = fields(x)
 	case *op.SetLimits:
 		a.Detail = fields(x.Limits)
+	case *op.LimitAccount:
+		a.Detail = fieldsExcept(x, func(v reflect.Value) bool { return v.CanInt() && v.Int() < 0 })
 	case *op.SetRule:
 		a.Path, a.Detail = ofRule(x.Path, entries(x.ACL))
 	case *op.ClearHistory:
@@ -206,10 +208,12 @@ func entries(acl []op.ACL) string {
 var wordStart = regexp.MustCompile(`\B[A-Z][a-z]`)
 
 // fields returns the fields of a structure that aren't zero, such as "hard_count=5".
-func fields(x any) string {
+func fields(x any) string { return fieldsExcept(x, reflect.Value.IsZero) }
+
+func fieldsExcept(x any, skip func(reflect.Value) bool) string {
 	var all []string
 	for f, v := range reflect.Indirect(reflect.ValueOf(x)).Fields() {
-		if !v.IsZero() {
+		if !skip(v) {
 			all = append(all, fmt.Sprintf("%s=%v", strings.ToLower(wordStart.ReplaceAllString(f.Name, "_$0")), v))
 		}
 	}

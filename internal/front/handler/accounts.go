@@ -8,6 +8,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/op"
 )
@@ -18,10 +19,11 @@ const (
 		"anyone is reserved"
 )
 
-func newAccount(a *fsm.Access, x fsm.Account) *spec.Account {
+func newAccount(r Request, x fsm.Account) *spec.Account {
+	a := r.State().Access()
 	out := &spec.Account{
 		Name: x.Name, Administrator: a.Administers([]op.Identity{{Scheme: "user", ID: x.Name}}), Rate: int(x.Rate),
-		Tokens: []spec.AccountToken{},
+		Tokens: []spec.AccountToken{}, Limits: new(r.Use(x.Name)),
 	}
 	for _, t := range x.Tokens {
 		out.Tokens = append(out.Tokens, spec.AccountToken{Name: t.Name, Expires: t.Expires})
@@ -36,7 +38,7 @@ func ListAccounts(_ context.Context, x Request, _ *spec.None) (*spec.Accounts, e
 		if err := x.Weigh(1); err != nil {
 			return nil, err
 		}
-		out.Accounts = append(out.Accounts, *newAccount(a, account))
+		out.Accounts = append(out.Accounts, *newAccount(x, account))
 	}
 	return out, nil
 }
@@ -47,7 +49,7 @@ func ReadAccount(_ context.Context, x Request, in *spec.AccountName) (*spec.Acco
 	if !ok {
 		return nil, op.Errorf(op.NoNode, noAccount, in.Account)
 	}
-	return newAccount(x.State().Access(), account), nil
+	return newAccount(x, account), nil
 }
 
 // PutAccount answers spec.PutAccount.
@@ -55,7 +57,38 @@ func PutAccount(ctx context.Context, x Request, in *spec.AccountSettings) (*spec
 	account, _ := x.State().Access().Account(in.Account)
 	account.Name, account.Rate = in.Account, int32(in.Rate)
 	_, err := x.Do(ctx, &op.SetAccount{Name: account.Name, Rate: account.Rate})
-	return newAccount(x.State().Access(), account), errcode.Explain(err, op.BadRequest, badName, in.Account)
+	return newAccount(x, account), errcode.Explain(err, op.BadRequest, badName, in.Account)
+}
+
+// LimitAccount answers spec.LimitAccount.
+func LimitAccount(ctx context.Context, x Request, in *spec.AccountLimits) (*spec.Account, error) {
+	if x.State().Level() < stateversion.AccountLimits {
+		return nil, op.Errorf(op.Unsupported, "these limits need state version %d; "+
+			"run coord upgrade once all members have this release", stateversion.AccountLimits)
+	}
+
+	account, _ := x.State().Access().Account(in.Account)
+	account.Name = in.Account
+	out, rate := newAccount(x, account), int64(account.Rate)
+
+	// The operation has only the changes, so two administrators don't undo each other's.
+	change := func(shown, asked *int64) int64 {
+		if asked == nil {
+			return -1
+		}
+		*shown = *asked
+		return *asked
+	}
+	_, err := x.Do(ctx, &op.LimitAccount{
+		Name:        in.Account,
+		Rate:        int32(change(&rate, in.Rate)),
+		Sessions:    change(&out.Limits.Sessions.Limit, in.Sessions),
+		Results:     change(&out.Limits.Results.Limit, in.Results),
+		Connections: change(&out.Limits.Connections.Limit, in.Connections),
+		ByteRate:    change(&out.Limits.ByteRate.Limit, in.ByteRate),
+	})
+	out.Rate = int(rate)
+	return out, errcode.Explain(err, op.NoNode, noAccount, in.Account)
 }
 
 // DeleteAccount answers spec.DeleteAccount.

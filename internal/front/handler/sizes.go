@@ -107,6 +107,9 @@ func describe(b frontend.Backend, who *access.Caller, o op.Op, e *op.Error) stri
 	if bad, ok := errors.AsType[*op.Error](op.CheckPath(e.Path)); ok && e.Code == op.BadPath && e.Path != "" {
 		return bad.Detail
 	}
+	if e.Code == op.RateLimited {
+		return access.OverSessions(who, e.Limit).Detail
+	}
 	v, _, err, ok := b.ViewNow(op.ReadOptions{Level: op.Eventual})
 	if !ok || err != nil {
 		return ""

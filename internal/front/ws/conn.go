@@ -21,6 +21,7 @@ type conn struct {
 	limit  int64                         // maximum size of a message in bytes
 	ended  func()                        // see Client.Ended
 	caller atomic.Pointer[access.Caller] // hello replaces it if it has credentials
+	slot   access.Slot                   // from hello on
 	seen   atomic.Uint64                 // the latest state that the client has seen
 
 	mu     sync.Mutex
@@ -84,6 +85,7 @@ func (c *conn) serve() {
 	}
 	c.hangUp()
 	c.s.guard.Unfollow(c.who())
+	c.s.guard.Disconnect(c.slot)
 	for _, r := range c.abandonAll() {
 		r.audit.End(r.result())
 	}

@@ -95,6 +95,10 @@ func (c *conn) greet(f *frame.Hello) (*frame.Welcome, error) {
 	if err := c.signIn(ctx, f.Credentials); err != nil {
 		return nil, err
 	}
+	c.slot, err = c.s.guard.Connect(c.who(), f.Resume != nil)
+	if err != nil {
+		return nil, err
+	}
 	st := c.s.status()
 	w := &frame.Welcome{
 		ID: f.ID, Member: c.s.name, Cluster: st.Cluster, Oldest: st.Oldest, KeyWindow: v.Limits().KeyWindow,

@@ -13,6 +13,8 @@ type sequence struct {
 	// Only the reader uses these.
 	highest   uint64 // no higher number can have been used up
 	submitted uint64 // number of writes
+	refused   uint64 // the lowest number that a rate has refused, until it is submitted
+	refusal   error  // of that number; nil if there is none
 
 	// After hello, only the sender changes these.
 	answered atomic.Uint64 // number of the submitted writes that have a response
@@ -29,6 +31,23 @@ func (s *sequence) repeats(seq uint64) bool {
 func (s *sequence) submit(seq uint64) {
 	s.highest = max(s.highest, seq)
 	s.submitted++
+	if seq <= s.refused {
+		s.refusal = nil
+	}
+}
+
+func (s *sequence) refuse(seq uint64, err error) {
+	if seq > s.highest && s.refusalBefore(seq) == nil {
+		s.refused, s.refusal = seq, err
+	}
+}
+
+// refusalBefore returns the error of a lower number that the client has yet to send again, or nil.
+func (s *sequence) refusalBefore(seq uint64) error {
+	if seq <= s.refused {
+		return nil
+	}
+	return s.refusal
 }
 
 // answer records the result of a submitted write, before the client gets it. err may be nil.

@@ -32,9 +32,15 @@ func (c *conn) startWrite(r *request, w *frame.Write) {
 	case w.Key != "":
 		req.Key = c.idempotencyKey(frontend.Principal(c.session.ID(), c.who().Auth), w)
 		r.repeat = true // this member can't know whether the key was used before
+		if err := c.s.guard.CheckKey(c.who(), req.Key, w.Op); err != nil {
+			c.finishWith(r, err)
+			return
+		}
 	}
-	overRate := c.s.guard.Throttle(c.who())
+	bytes := access.Bytes(w.Op)
+	overRate := c.throttle(w, bytes)
 	if overRate != nil && !c.passesRate(w) {
+		c.session.seq.refuse(w.Seq, overRate)
 		c.finishWith(r, overRate)
 		return
 	}
@@ -44,6 +50,7 @@ func (c *conn) startWrite(r *request, w *frame.Write) {
 	}
 	if overRate == nil {
 		c.s.guard.Charge(c.who(), access.Writes(w.Op))
+		c.s.guard.ChargeBytes(c.who(), bytes)
 	}
 	// After Throttle: a number that was refused here has reached no leader, so its retry is no repetition.
 	if w.Seq != 0 {
@@ -51,6 +58,19 @@ func (c *conn) startWrite(r *request, w *frame.Write) {
 		c.session.seq.submit(w.Seq)
 	}
 	c.doLater(r, req)
+}
+
+// throttle returns an error if a write exceeds the rate or the byte rate of its account.
+func (c *conn) throttle(w *frame.Write, bytes int) error {
+	// Behind a refused number, it would use up the byte rate only to get out_of_order.
+	if err := c.session.seq.refusalBefore(w.Seq); err != nil && bytes > access.LargeWrite {
+		return err
+	}
+
+	if err := c.s.guard.CheckBytes(c.who(), bytes); err != nil {
+		return err
+	}
+	return c.s.guard.Throttle(c.who())
 }
 
 // passesRate reports whether w finishes work, or only fetches a response after a reconnect. A

@@ -94,6 +94,9 @@ func (c *conn) become(q request, who *access.Caller, err error) (ok bool) {
 	if c.stranger.Load() && slices.Equal(who.Auth, c.who.Auth) {
 		return true
 	}
+	if who.Client != c.who.Client && !c.joinAccount(who) {
+		return false
+	}
 	c.s.Guard.Unfollow(c.who)
 	c.mu.Lock()
 	c.who, c.client = who, who.Client

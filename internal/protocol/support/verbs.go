@@ -26,6 +26,7 @@ var writeVersions = map[op.Verb]uint32{
 	op.VerbRaiseSequence: stateversion.RaiseSequence,
 	op.VerbReceive:       stateversion.Receive,
 	op.VerbAsZooKeeper:   stateversion.AsZooKeeper,
+	op.VerbLimitAccount:  stateversion.AccountLimits,
 }
 
 // Verbs returns the value of VerbsHeader for a member of this release.

@@ -1,0 +1,79 @@
+package admincmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/cli/command"
+)
+
+func setAccount(g *command.Globals) *cobra.Command {
+	var in spec.AccountLimits
+	var rate int
+	c := &cobra.Command{
+		Use:   "set ACCOUNT",
+		Short: "Limit what an account may use",
+		Long: `Limit what an account may use. The limits that you leave out stay, and 0 removes one. "coord accounts ls" shows
+today's use.
+
+At a limit, new work gets rate_limited, and commands and the client libraries wait and retry. Keep-alives, renewals,
+releases, acknowledgements and resumed sessions pass, even if you set a limit below the present use.
+
+For --rate, opening a session and a request to a recipe's route count as one write. The Go client runs recipes itself, so
+each of its writes counts. A transaction counts once for each write in its branch with more writes, and a configuration
+once for each changed key. Such a request is accepted whole, and the account's next writes are refused until the rate has
+made up for it.`,
+		Example: "  coord accounts set shop --rate 500\n" +
+			"  coord accounts set shop --sessions 1000 --results 16MiB --connections 500 --byte-rate 2MiB",
+		Args: positional("name of the account"),
+		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+			onlyRate, hasRate := in == spec.AccountLimits{}, a.Cmd.Flags().Changed("rate")
+			in.AccountName = accountName(args[0])
+			switch {
+			case onlyRate && !hasRate:
+				return command.UsageError(a.Cmd, errors.New("--rate is required, or --sessions, --results, --connections or --byte-rate"))
+			case onlyRate:
+				return setRate(ctx, a, &spec.AccountSettings{AccountName: in.AccountName, Rate: rate})
+			case hasRate:
+				in.Rate = new(int64(rate))
+			}
+
+			account, answer, err := coord.Ask(ctx, a.Client, spec.LimitAccount, &in)
+			if err != nil {
+				return adminFailed(err, listAccountsCommand, "set the limits of %q", in.Account)
+			}
+			a.Shown(answer.Body, "the limits of "+account.Name+" are set")
+			return nil
+		}),
+	}
+
+	c.Flags().IntVar(&rate, "rate", 0, "writes a second at each member; 0 for no limit")
+	command.OptionalSizeVar(c.Flags(), &in.Results, "results", "size of the responses that are stored for retries, such as 16MiB; 0 for no limit")
+	command.OptionalSizeVar(c.Flags(), &in.ByteRate, "byte-rate", "bytes a second in writes above 16 KiB at each member, such as 2MiB; 0 for no limit")
+	command.ParamFlags(c, &in)
+	return g.WithFlags(c)
+}
+
+// setRate also works before the state version of the other limits.
+func setRate(ctx context.Context, a *command.Invocation, in *spec.AccountSettings) error {
+	var answer *coord.Answer
+	_, err := readAccount(ctx, a, in.AccountName) // a misspelt name must not create an account
+	if err == nil {
+		_, answer, err = coord.Ask(ctx, a.Client, spec.PutAccount, in)
+	}
+
+	switch {
+	case err != nil:
+		return adminFailed(err, listAccountsCommand, "set the rate of %q", in.Account)
+	case in.Rate == 0:
+		a.Shown(answer.Body, in.Account+" has no limit")
+	default:
+		a.Shown(answer.Body, fmt.Sprintf("%s is limited to %d writes a second at each member", in.Account, in.Rate))
+	}
+	return nil
+}
