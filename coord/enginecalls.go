@@ -61,7 +61,8 @@ func (e *engine) await(ctx context.Context, c *call) answer {
 		e.mu.Unlock()
 		return a
 	default:
-		unknown, trouble := e.p.abandon(c), e.lastErr
+		trouble := cmp.Or(e.lastErr, e.p.limitOf(c))
+		unknown := e.p.abandon(c)
 		e.mu.Unlock()
 		e.signal()
 		return answer{err: interrupt("", unknown, context.Cause(ctx), trouble)}

@@ -70,6 +70,18 @@ type rests struct {
 	watches rest // of pipeline.resting
 }
 
+// limitOf returns the refusal by a limit of the account for which c waits, or nil.
+func (p *pipeline) limitOf(c *call) error {
+	r := &p.rests.free
+	if c.ordered {
+		r = &p.rests.ordered
+	}
+	if c.read != nil || r.overRate == nil {
+		return nil
+	}
+	return r.overRate
+}
+
 // retry queues a refused request without an order.
 func (p *pipeline) retry(c *call, err *op.Error) {
 	c.resting, c.retried = true, true
