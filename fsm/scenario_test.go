@@ -81,7 +81,7 @@ func (s *scenario) run(t *testing.T, d *datadriven.TestData) string {
 			var full strings.Builder
 			want, request, _ := strings.Cut(line, " ")
 			s.do(&full, strings.TrimSpace(request))
-			code, _, _ := strings.Cut(strings.TrimPrefix(full.String(), "decided "), " ")
+			code, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(full.String(), "decided "), "refused "), " ")
 			if code != want {
 				t.Errorf("%s: the request %q returned %q, want the code %s", d.Pos, request, &full, want)
 			}
@@ -561,6 +561,8 @@ func (w *words) op() op.Op {
 		return &op.SetLevel{Level: uint32(w.int("level"))}
 	case "set_account":
 		return &op.SetAccount{Name: w.arg(1), Rate: int32(w.int("rate"))}
+	case "limit_account":
+		return &op.LimitAccount{Name: w.arg(1), Sessions: w.int("sessions"), ByteRate: w.int("byte_rate")}
 	case "remove_account":
 		return &op.RemoveAccount{Name: w.arg(1)}
 	case "add_token":

@@ -51,6 +51,7 @@ func TestRestore(t *testing.T) {
 	})
 	token := n1.admin(t, "accounts", "add", "ops")
 	n1.admin(t, "rules", "set", "/", "ops=admin")
+	n1.admin(t, "accounts", "set", "ops", "--byte-rate", "2MiB")
 	ops := bearer(token)
 
 	load, stop := context.WithCancel(t.Context())
@@ -98,6 +99,9 @@ func TestRestore(t *testing.T) {
 	c.joinEmpty(n2, n3)
 	for _, p := range c.members {
 		p.must(t, "GET", last, "", ops)
+		if account, _ := p.must(t, "GET", "/v1/accounts/ops", "", ops); !strings.Contains(account, `"limit":2097152`) {
+			t.Errorf("%s has the account %s, want its byte rate", p.name, account)
+		}
 		for url, want := range map[string]string{"/v1/nodes/lost": "no_node", "/v1/watch/w1?wait=1s&since=" + header.Get("Coord-Zxid"): "cluster_changed"} {
 			if _, _, err := p.insist(t.Context(), "GET", url, "", ops); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s at %s: got %v, want %s", url, p.name, err, want)

@@ -74,6 +74,7 @@ var routes = map[*spec.Info]sample{
 	spec.OfLeases.Close.Info:    {"DELETE /leases/$session", sessions},
 
 	spec.PutAccount.Info:       {"PUT /accounts/y", account},
+	spec.LimitAccount.Info:     {"PATCH /accounts/x?sessions=5", account},
 	spec.DeleteAccount.Info:    {"DELETE /accounts/x", account},
 	spec.PutToken.Info:         {`PUT /accounts/x/tokens/t {"token":"` + spec.NewToken() + `"}`, account},
 	spec.DeleteToken.Info:      {"DELETE /accounts/x/tokens/t", account.then("PUT /accounts/x/tokens/t")},

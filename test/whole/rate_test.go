@@ -103,6 +103,7 @@ func (x *team) fillQuota() { x.administer("/v1/nodes/?quota", `{"hard_count":1,"
 func TestTeamFinishes(t *testing.T) {
 	for name, limits := range map[string][]func(*team){
 		"rate": {(*team).exhaustRate}, "quota": {(*team).fillQuota}, "both": {(*team).exhaustRate, (*team).fillQuota},
+		"limits": {(*team).exhaustLimits},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inTeam(t, func(x *team) {
@@ -123,7 +124,7 @@ func TestTeamFinishes(t *testing.T) {
 					cancel()
 				}
 
-				if x.request("PUT", "/v1/nodes/shop/new")(x.Context()) == nil {
+				if x.request("PUT", "/v1/nodes/shop/new", "Idempotency-Key", "new")(x.Context()) == nil {
 					t.Error("a new node was created at the end, want the limit to last")
 				}
 			})
