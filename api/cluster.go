@@ -116,6 +116,11 @@ func (c *call) whoami(*spec.None) error {
 		out.Identities = append(out.Identities, spec.Identity(id))
 	}
 	out.Rights, out.MoreRights = c.s.guard.Rights(&c.who)
+	if v, _, err, ok := c.s.backend.ViewNow(op.ReadOptions{Level: op.Eventual}); ok && err == nil {
+		if a, ok := handler.OwnAccount(v, c.who.Auth); ok {
+			out.Account = &spec.CallerAccount{Name: a.Name, Rate: int(a.Rate), Limits: c.s.guard.Use(v, a.Name)}
+		}
+	}
 	c.respondJSON(spec.WhoAmI.Status, out)
 	return nil
 }

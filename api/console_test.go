@@ -14,6 +14,7 @@ import (
 
 	"github.com/gorilla/websocket"
 
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/console/view"
 	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
@@ -160,6 +161,11 @@ func TestConsoleViewsObeyRules(t *testing.T) {
 	c.want(200, "ops", "PUT /v1/queues/private?max_items=1")
 	f.administer(&op.SetRule{Path: "/config", ACL: only("eve")})
 	f.administer(&op.SetRule{Path: "/config/x", ACL: only("shop")}, &op.SetRule{Path: "/config/private", ACL: only("shop")})
+	f.administer(&op.SetLevel{Level: fsm.MaxLevel}, &op.SetAccount{Name: "private"})
+	c.want(200, "ops", "PATCH /v1/accounts/ops?sessions=1")
+	if a := c.ask("eve", "GET /ui/views/attention"); strings.Contains(a.Body, `"ops"`) {
+		t.Errorf("eve sees the limit of another account: %s", a.Body)
+	}
 	queries := map[string]string{
 		"children": "name=/locks&from=private", "events": "name=/config/x&since=" + session.Zxid, "rights": "name=/x",
 		"search": "filter=priv", "session": "name=" + session.ID, "find": "filter=priv", "attention": "", "ephemerals": "name=/locks/private",

@@ -82,7 +82,7 @@ func New(c Config) (*Server, error) {
 		development: c.Development, noFastPath: c.NoFastPath, builds: make(chan struct{}, maxBuilds()),
 	}
 	s.tags.Events = s.backend
-	s.vitals = &vitals.Recorder{Member: s.backend, Metrics: s.metrics, Now: s.now, Renamed: s.guard.Renamed}
+	s.vitals = &vitals.Recorder{Member: s.backend, Metrics: s.metrics, Now: s.now, Renamed: s.guard.Renamed, Use: s.guard.Use}
 	for _, origin := range c.AllowedOrigins {
 		origin = canonicalOrigin(origin)
 		s.pages[origin] = true
@@ -93,6 +93,7 @@ func New(c Config) (*Server, error) {
 	s.pacer.seed = maphash.MakeSeed()
 	s.conns.metrics = s.metrics
 	s.metrics.Observe(s.backend, s.version, s.frontend.Pools())
+	s.metrics.ObserveAccounts(s.vitals.FullestAccounts)
 	routes := s.newRoutes()
 	s.routes = bySpec(routes)
 	s.addConsole(c.Lab)

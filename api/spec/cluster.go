@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -229,11 +230,19 @@ type Limits struct {
 
 // Caller is who sent a request.
 type Caller struct {
-	Identities []Identity    `json:"identities"`
-	Principal  string        `json:"principal" doc:"the owner of the caller's idempotency keys"`
-	Session    *op.SessionID `json:"session" doc:"null if the request acts in none"`
-	Rights     []PathRights  `json:"rights,omitzero" doc:"an entry for each rule that names the caller, by path; only / for an administrator, or without rules. Absent while the member loads its data"`
-	MoreRights bool          `json:"more_rights,omitempty" doc:"rights has only the first 1,000 entries"`
+	Identities []Identity     `json:"identities"`
+	Principal  string         `json:"principal" doc:"the owner of the caller's idempotency keys"`
+	Session    *op.SessionID  `json:"session" doc:"null if the request acts in none"`
+	Rights     []PathRights   `json:"rights,omitzero" doc:"an entry for each rule that names the caller, by path; only / for an administrator, or without rules. Absent while the member loads its data"`
+	MoreRights bool           `json:"more_rights,omitempty" doc:"rights has only the first 1,000 entries"`
+	Account    *CallerAccount `json:"account,omitempty" doc:"absent without an account, and while the member serves no data"`
+}
+
+// CallerAccount has the limits of the caller's account.
+type CallerAccount struct {
+	Name   string          `json:"name"`
+	Rate   int             `json:"rate" doc:"writes a second at each member; 0 for no limit"`
+	Limits room.AccountUse `json:"limits" doc:"its other limits, and its use of them"`
 }
 
 // PathRights is what a rule grants the caller. A deeper rule or an ACL can take that away.

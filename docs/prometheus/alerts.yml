@@ -169,6 +169,15 @@ groups:
           summary: "A client of {{ $labels.job }} uses {{ $value | humanizePercentage }} of the limit {{ $labels.limit }}."
           runbook: coord manual runbooks CoordRetryLimitNear
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordretrylimitnear
+      - alert: CoordAccountLimitNear
+        expr: >-
+          max without (instance) (coord_account_limit_used_ratio) >= 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "An account of {{ $labels.job }} uses {{ $value | humanizePercentage }} of its {{ $labels.limit }} limit."
+          runbook: coord manual runbooks CoordAccountLimitNear
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordaccountlimitnear
       - alert: CoordRequestErrors
         expr: >-
           sum without (instance, transport, op, code) (rate(coord_requests_total{code=~"internal|overloaded|no_leader|no_quorum|outcome_unknown|no_space|window_full"}[5m])) / sum without (instance, transport, op, code) (rate(coord_requests_total[5m])) > 0.01

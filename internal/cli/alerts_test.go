@@ -137,6 +137,13 @@ var alertDrills = []struct {
 		d.fires()
 		d.resolves(1)
 	}},
+	{"AccountLimitNear", 1, nil, func(d *scrapedDrill) {
+		d.addBusyShop()
+		d.must("coord accounts set shop --sessions 10")
+		d.pass(3, nil)
+		d.fires()
+		d.resolves(1)
+	}},
 	{"QuotaNearlyFull", 1, nil, func(d *scrapedDrill) {
 		d.send("PUT", "/v1/nodes/?quota", `{"hard_bytes":1000000}`)
 		d.fill(950_000)

@@ -225,7 +225,8 @@ var doctorDrills = map[string]struct {
 		d.shows(r, "warning [polling] /flag is read…192.0.2.7")
 		time.Sleep(2 * time.Minute)
 	}},
-	"busy-writer": {3, nil, (*drill).findsBusyWriters},
+	"account-limit": {3, nil, (*drill).findsAccountLimits},
+	"busy-writer":   {3, nil, (*drill).findsBusyWriters},
 	"lock-waiters": {1, nil, func(d *drill) {
 		d.queue("a; b", 1000)
 		d.findsNothing()

@@ -63,7 +63,7 @@ func TestRightsStayOutOfOutput(t *testing.T) {
 		{idle, "whoami", "world:anyone\nuser:idle\nip:127.0.0.1\n", "no rule gives you a permission\n"},
 	} {
 		t.Setenv("COORD_TOKEN", row.token)
-		if got := succeed(t, "", words(row.line)...); got.out != row.out || got.err != row.notes {
+		if got := succeed(t, "", words(row.line)...); got.out != row.out || !strings.HasPrefix(got.err, row.notes) {
 			t.Errorf("%s: got %s, want %q with the notes %q", row.line, got.show(), row.out, row.notes)
 		}
 	}

@@ -6,6 +6,12 @@ func init() {
 		{"doctor-reveals-paths", "the vitals name a node in a directory that the caller may not list", []edit{
 			{"internal/front/vitals/caller.go", `if path == op.Root {`, `if true {`},
 		}, "internal/cli"},
+		{"doctor-reveals-accounts", "the vitals show everybody the use of all accounts", []edit{
+			{"internal/front/vitals/recorder.go", `if c.administers() {`, `if true {`},
+		}, "internal/cli:TestDoctor/account-limit"},
+		{"doctor-not-busiest-member", "an account's connections are those of the last member", []edit{
+			{"internal/cli/doctor/accounts.go", `g.Used <= most[key]`, `false`},
+		}, "internal/cli:TestDoctor/account-limit"},
 		{"doctor-step-is-trend", "one large write looks like a disk that fills up", []edit{
 			{"internal/front/vitals/recorder.go", `min(rate(first, middle), rate(middle, last))`, `rate(first, last)`},
 		}, "internal/cli"},

@@ -10,6 +10,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/op"
 )
 
 func setAccount(g *command.Globals) *cobra.Command {
@@ -44,11 +45,15 @@ made up for it.`,
 			}
 
 			account, answer, err := coord.Ask(ctx, a.Client, spec.LimitAccount, &in)
+			if errors.Is(err, &op.Error{Code: op.Unsupported}) { // from members of release 0.9, or an old state version
+				err = op.Errorf(op.Unsupported, "until the cluster is upgraded, only --rate works; "+
+					"install this release on all members, and then run coord upgrade")
+			}
 			if err != nil {
 				return adminFailed(err, listAccountsCommand, "set the limits of %q", in.Account)
 			}
-			a.Shown(answer.Body, "the limits of "+account.Name+" are set")
-			return nil
+			a.Shown(answer.Body, "the limits are set; "+describeRate(account.Name, account.Rate))
+			return noteBusiest(ctx, a, *account)
 		}),
 	}
 
@@ -62,18 +67,21 @@ made up for it.`,
 // setRate also works before the state version of the other limits.
 func setRate(ctx context.Context, a *command.Invocation, in *spec.AccountSettings) error {
 	var answer *coord.Answer
-	_, err := readAccount(ctx, a, in.AccountName) // a misspelt name must not create an account
+	account, err := readAccount(ctx, a, in.AccountName) // a misspelt name must not create an account
 	if err == nil {
-		_, answer, err = coord.Ask(ctx, a.Client, spec.PutAccount, in)
+		account, answer, err = coord.Ask(ctx, a.Client, spec.PutAccount, in)
+	}
+	if err != nil {
+		return adminFailed(err, listAccountsCommand, "set the rate of %q", in.Account)
 	}
 
-	switch {
-	case err != nil:
-		return adminFailed(err, listAccountsCommand, "set the rate of %q", in.Account)
-	case in.Rate == 0:
-		a.Shown(answer.Body, in.Account+" has no limit")
-	default:
-		a.Shown(answer.Body, fmt.Sprintf("%s is limited to %d writes a second at each member", in.Account, in.Rate))
+	a.Shown(answer.Body, describeRate(in.Account, in.Rate))
+	return noteBusiest(ctx, a, *account)
+}
+
+func describeRate(account string, rate int) string {
+	if rate == 0 {
+		return account + " may send any number of writes a second"
 	}
-	return nil
+	return fmt.Sprintf("%s is limited to %d writes a second at each member", account, rate)
 }

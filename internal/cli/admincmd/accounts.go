@@ -169,8 +169,10 @@ func addAccount(g *command.Globals) *cobra.Command {
 
 func listAccounts(g *command.Globals) *cobra.Command {
 	return g.WithFlags(&cobra.Command{
-		Use:     "ls",
-		Short:   "List the accounts and their tokens",
+		Use:   "ls",
+		Short: "List the accounts with their tokens, limits and use",
+		Long: `List the accounts. Their use follows on standard error, as "USE of LIMIT" if there is a limit. Connections and the
+byte rate are those of the busiest member in --endpoints; with -o json, those of the member that responds.`,
 		Example: "  coord accounts ls",
 		Args:    command.NoArgs,
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, _ []string) error {
@@ -183,7 +185,11 @@ func listAccounts(g *command.Globals) *cobra.Command {
 				admin := map[bool]string{true: "yes", false: "no"}[x.Administrator]
 				rows = append(rows, []string{x.Name, admin, command.LimitCell(int64(x.Rate)), tokensCell(x.Tokens)})
 			}
-			return wholeList(a, "accounts", answer, rows)
+			err = wholeList(a, "accounts", answer, rows)
+			if err != nil || len(l.Accounts) == 0 || a.Output == "json" || a.Output == "raw" {
+				return err
+			}
+			return noteBusiest(ctx, a, l.Accounts...)
 		}),
 	})
 }

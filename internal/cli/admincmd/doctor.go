@@ -1,6 +1,7 @@
 package admincmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/internal/server/config"
 )
 
@@ -29,7 +31,7 @@ func newDoctor(g *command.Globals) *cobra.Command {
 		Short: "List current and coming problems, with the commands that repair them",
 		Long: `List current and coming problems, the most serious first, with the commands that repair them. The command
 changes nothing, and needs no quorum. Any member reports the conditions of all; forecasts and measurements need each
-member in --endpoints. If the cluster has rules, these need an administrator.
+member in --endpoints. If the cluster has rules, these need an administrator, except for your own account's limits.
 
 Exit codes:
 
@@ -95,13 +97,24 @@ func examineVitals(ctx context.Context, g *command.Globals) (*doctor.Cluster, er
 	ctx, cancel := context.WithTimeout(ctx, g.Timeout)
 	defer cancel()
 	members, errs := make([]*doctor.Member, len(a.reports)), make([]error, len(a.reports))
+	accounts := make([]map[string]room.AccountUse, len(a.reports))
 	var wg sync.WaitGroup
 	for i, r := range a.reports {
-		wg.Go(func() { members[i], errs[i] = askVitals(ctx, g, *r.Self()) })
+		wg.Go(func() {
+			members[i], errs[i] = askVitals(ctx, g, *r.Self())
+			if errs[i] == nil && !members[i].Restricted {
+				accounts[i] = members[i].Accounts
+			} else if who, err := command.AskMember(ctx, g, r.Self().Endpoint, spec.WhoAmI, &spec.None{}); err != nil {
+				errs[i] = cmp.Or(errs[i], err)
+			} else if own := who.Account; own != nil {
+				accounts[i] = map[string]room.AccountUse{own.Name: own.Limits}
+			}
+		})
 	}
 	wg.Wait()
-	c := &doctor.Cluster{Skipped: map[string]string{}, Now: time.Now()}
+	c := &doctor.Cluster{Skipped: map[string]string{}, Accounts: map[string]map[string]room.AccountUse{}, Now: time.Now()}
 	for i, r := range a.reports {
+		c.Accounts[r.Self().Name] = accounts[i]
 		if m := r.Self(); errs[i] != nil {
 			c.Skipped[m.Name] = shortReason(m.Endpoint, errs[i])
 		} else {

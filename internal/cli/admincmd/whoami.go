@@ -15,8 +15,9 @@ func newWhoami(g *command.Globals) *cobra.Command {
 	return g.WithFlags(&cobra.Command{
 		Use:   "whoami",
 		Short: "Show who you are, and what you may use",
-		Long: `Show the identities that you have proven, one a line. What the rules let you use follows on standard error;
-scripts get it with -o json. A deeper rule that doesn't name you, or a node's ACL, can take a permission away.`,
+		Long: `Show the identities that you have proven, one a line. What the rules let you use follows on standard error,
+and so do your account's limits and use; scripts get them with -o json.
+A deeper rule that doesn't name you, or a node's ACL, can take a permission away.`,
 		Example: "  coord whoami",
 		Args:    command.NoArgs,
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, _ []string) error {
@@ -36,6 +37,10 @@ scripts get it with -o json. A deeper rule that doesn't name you, or a node's AC
 			}
 
 			noteRights(a, who)
+			if x := who.Account; x != nil {
+				a.Note("%s", describeRate(x.Name, x.Rate))
+				return noteUse(a, respondent, spec.Account{Name: x.Name, Limits: &x.Limits})
+			}
 			return nil
 		}),
 	})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -25,6 +26,8 @@ type Cluster struct {
 	Members []Member          // those that have reported their vitals
 	Skipped map[string]string // why others haven't, by name
 	Now     time.Time
+
+	Accounts map[string]map[string]room.AccountUse // by member and account; a team has only its own
 
 	known []health.Finding // those of Health, with what the checks have added
 }
@@ -50,7 +53,7 @@ var checks = []struct {
 }{
 	{"quorum", quorum}, {"disk-space", diskSpace}, {"memory", memory}, {"restarts", restarts},
 	{"lag", lag}, {"token", tokens}, {"subject", subjects}, {"clock", clocks},
-	{"lock-waiters", lockWaiters}, {"polling", polling}, {"busy-writer", busyWriters},
+	{"lock-waiters", lockWaiters}, {"polling", polling}, {"busy-writer", busyWriters}, {"account-limit", accountLimits},
 	{"versions", versions}, {"backup", backups}, {"history", histories},
 	{"retries", retryLimits}, {"lock-schemes", lockSchemes}, {"imported-sessions", importedSessions}, {"incomplete", incomplete},
 }

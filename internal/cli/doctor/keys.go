@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/protocol/condition"
@@ -27,6 +28,9 @@ func retryLimits(c *Cluster) (all []health.Finding) {
 		f := finding(severity, who+" "+problem,
 			step(advice+", or raise the limit with coord limits if max-data has room; see "+
 				manual.Ref("docs/retries.md#how-many-writes-a-second")))
+		if account, ok := strings.CutPrefix(u.Client, "user:"); ok {
+			f.Steps = append(f.Steps, step("if it is a leak, contain it with coord accounts set "+account+" --results SIZE"))
+		}
 		if m.Restricted {
 			f.Steps = append(f.Steps, askAdministrator)
 		}

@@ -67,7 +67,8 @@ func memory(c *Cluster) []health.Finding {
 	if path := c.newest().Largest; path != "" {
 		find = step("most of the data is in "+path+"; if it is a backlog, start its workers; otherwise delete what isn't needed", "coord", "ls", path)
 	} else if kept := c.newest().Retries.Bytes.Used; kept > s.MemoryUsed/20 {
-		find = step("the responses that are stored for retries take up to "+size(kept)+" for a client; "+room.ExpireResponses, "coord", "limits")
+		find = step("the responses that are stored for retries take up to "+size(kept)+" for a client; "+room.ExpireResponses+
+			"; coord accounts set NAME --results SIZE limits those of an account", "coord", "limits")
 	}
 	describe := func(f *health.Finding) {
 		f.Severity = health.CriticalIf(urgent || f.Severity == condition.Critical)

@@ -83,6 +83,6 @@ func (w writer) advise() health.Step {
 		return step(fmt.Sprintf("its rate already limits it to %d a second at each member, apart from releases; "+
 			"if the writes are unintended, repair or stop that program", w.Limit))
 	}
-	return step("if that is unintended, limit the account's writes at each member",
+	return step("if that is unintended, limit the account's writes at each member (for large values, also with --byte-rate)",
 		"coord", "accounts", "set", account, "--rate", fmt.Sprint(lower))
 }

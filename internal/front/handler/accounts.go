@@ -31,6 +31,14 @@ func newAccount(r Request, x fsm.Account) *spec.Account {
 	return out
 }
 
+// OwnAccount returns the account of a caller, and whether it has one.
+func OwnAccount(v *fsm.View, auth []op.Identity) (fsm.Account, bool) {
+	if len(auth) == 0 || auth[0].Scheme != "user" {
+		return fsm.Account{}, false
+	}
+	return v.Access().Account(auth[0].ID)
+}
+
 // ListAccounts answers spec.ListAccounts.
 func ListAccounts(_ context.Context, x Request, _ *spec.None) (*spec.Accounts, error) {
 	out, a := &spec.Accounts{Accounts: []spec.Account{}}, x.State().Access()

@@ -13,6 +13,7 @@ import (
 	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/internal/protocol/certid"
 	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -34,9 +35,11 @@ type Member interface {
 type Recorder struct {
 	Member  Member
 	Metrics *metrics.Metrics
-	Now     func() time.Time      // the wall clock
-	Renamed func() []certid.Names // see access.Guard.Renamed
-	Past    Past                  // observes the state once a second
+	Now     func() time.Time                        // the wall clock
+	Renamed func() []certid.Names                   // see access.Guard.Renamed
+	Use     func(*fsm.View, string) room.AccountUse // see access.Guard.Use
+	Past    Past                                    // observes the state once a second
+	fullest fullest
 
 	mu      sync.Mutex
 	samples []sample // the oldest first
@@ -172,6 +175,9 @@ func (r *Recorder) Report(auth []op.Identity) *health.Vitals {
 		v.BusyWriters = c.busyWriters(r.Metrics.BusyWriters())
 		v.Retries = c.retryUse()
 		v.OldSubjects = c.oldSubjects(r.Renamed())
+		if c.administers() {
+			v.Accounts = r.FullestAccounts()
+		}
 	}
 	return v
 }

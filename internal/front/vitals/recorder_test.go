@@ -32,7 +32,7 @@ func (m *machine) ViewNow(op.ReadOptions) (*fsm.View, op.ReadInfo, error, bool) 
 func (m *machine) write(t *testing.T, ops ...op.Op) op.Zxid {
 	m.mu.Lock()
 	for _, o := range ops {
-		if err := m.Apply(&op.Batch{Requests: []*op.Request{{Op: o}}}).Results[0].Err; err != nil {
+		if err := m.Apply(&op.Batch{Requests: []*op.Request{{Op: o, Auth: []op.Identity{op.Super}}}}).Results[0].Err; err != nil {
 			t.Error(err)
 		}
 	}

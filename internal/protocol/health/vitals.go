@@ -33,7 +33,8 @@ type Vitals struct {
 	TokensHidden bool          `json:"tokens_hidden,omitempty" doc:"there are accounts, but only administrators see their tokens"`
 	OldSubjects  []OldSubject  `json:"old_subjects,omitempty" doc:"up to 200 entries of rules and ACLs that name a client's certificate only as release 0.2 did"`
 
-	Retries room.RetryUse `json:"retries,omitzero" doc:"the clients that are closest to the limits of the responses that are kept for retries"`
+	Accounts map[string]room.AccountUse `json:"accounts,omitempty" doc:"by name, the 10 accounts that are closest to each of their limits; only for administrators"`
+	Retries  room.RetryUse              `json:"retries,omitzero" doc:"the clients that are closest to the limits of the responses that are kept for retries"`
 
 	MixedLocks       []MixedLock `json:"mixed_locks,omitempty" doc:"up to 10 directories in which a ZooKeeper client meets lock nodes of another naming scheme"`
 	ImportedSessions int         `json:"imported_sessions,omitempty" doc:"number of sessions that were imported from ZooKeeper"`

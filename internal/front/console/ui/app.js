@@ -10,6 +10,7 @@ import { go, route } from './route.js'
 import { Search } from './search.js'
 import { authorization, connected, position } from './socket.js'
 import { Access, userName } from './screens/access.js'
+import { Accounts } from './screens/accounts.js'
 import { Cluster, otherConsoles, Verdict } from './screens/cluster.js'
 import { Configuration } from './screens/config/list.js'
 import { Elections } from './screens/elections.js'
@@ -33,6 +34,7 @@ const screens = [
   { id: 'jobs', key: 'j', title: 'Jobs', Screen: Jobs },
   { id: 'config', key: 'f', title: 'Configuration', Screen: Configuration },
   { id: 'access', key: 'a', title: 'Access', Screen: Access, separated: true },
+  { id: 'accounts', key: 'u', title: 'Accounts', Screen: Accounts },
 ]
 
 let lastKey = ''

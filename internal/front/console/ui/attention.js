@@ -51,9 +51,12 @@ const kinds = {
   failed_run: c => [html`failed ${age(c)} ago${c.detail && html`: <bdi>${c.detail}</bdi>`}`, 'Show who ran it', coord.lastRun(c.name)],
 }
 
+/** @type {typeof kinds[string]} */
+const nearLimit = c => [c.detail, 'Unless a program leaks, an administrator can raise the limit', coord.limitAccount(c.name, c.kind, c.count)]
+
 /** @param {{screen: string, of: Concern}} props */
 function Entry({ screen, of: c }) {
-  const [text, purpose, command] = kinds[c.kind](c)
+  const [text, purpose, command] = screen === 'accounts' ? nearLimit(c) : kinds[c.kind](c)
   return html`<li>
     <p class="dim"><a href=${href(screen, c.name)}><bdi>${c.name}</bdi></a> ${text}.</p>
     <span class="note">${purpose}</span>
@@ -82,6 +85,7 @@ export const ApplicationFindings = ({ attention }) => html`
   <${Entries} screen="services" of=${attention.services} one="A service is down" many="services are down" />
   <${Entries} screen="jobs" of=${attention.jobs} one="A job needs attention" many="jobs need attention" />
   <${Entries} screen="queues" of=${attention.queues} one="A queue needs attention" many="queues need attention" />
+  <${Entries} screen="accounts" of=${attention.accounts} one="An account is at or near a limit" many="accounts are at or near a limit" />
   ${unchecked(attention) && html`<${Finding} kind="warn" title="Not all ${unchecked(attention)} were checked">
     <p class="dim">There are too many for this screen, or some couldn’t be read, so more may need attention. Their screens have a filter.</p>
   <//>`}`

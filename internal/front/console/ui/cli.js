@@ -40,6 +40,8 @@ export const coord = {
   status: () => line('status'),
   statusAsJSON: () => line('status -o json'),
   whoAmI: () => line('whoami'),
+  accounts: () => line('accounts ls'),
+  limitAccount: (name = '', limit = '', to = 0) => line('accounts set', [name], flag('--' + limit, to)),
   testRule: (who = '', path = '') => line('rules test', [who, path]),
 
   /**

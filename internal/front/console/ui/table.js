@@ -62,6 +62,7 @@ function useSteady(rows, id, hold) {
  * @property {string} title
  * @property {string} view
  * @property {string} order
+ * @property {string} [filter] at first
  * @property {Column<T>[]} columns
  * @property {(row: T) => string} id
  * @property {{title: string, command: string}} empty
@@ -77,7 +78,7 @@ function useSteady(rows, id, hold) {
  */
 export function ListScreen(list) {
   const { screen, name } = route.use()
-  const [query, setQuery] = useState({ filter: '', offset: 0 })
+  const [query, setQuery] = useState({ filter: list.filter ?? '', offset: 0 })
   const [pointed, setPointed] = useState(/** @type {unknown} */ (null)) // the query when the pointer entered
   /** @type {Live<Page<T>>} */
   const { data, problem } = useLive(view(list.view, query))

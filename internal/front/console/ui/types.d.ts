@@ -63,6 +63,7 @@ type Status = {
   reports: Record<string, { age: number; behind: number; free: number }>
 }
 type Sample = { uptime: number; applied: number; pending: number; sessions: number; leases: number; memory_used: number }
+type Account = { name: string; rate: number; limits: Record<string, { text: string; near: boolean }> }
 type Concern = { name: string; kind: string; count?: number; since?: string; detail?: string }
 type Concerns = { rows: Concern[]; more: number; total: number; partial: boolean }
 type Attention = Record<string, Concerns>

@@ -17,7 +17,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// concern is one reason why a service, queue, job or lock needs attention.
+// concern is one reason why a service, queue, job, lock or account needs attention.
 type concern struct {
 	Name   string  `json:"name"`
 	Kind   string  `json:"kind"` // see ../ui/attention.js; for locks, deadlock or wait
@@ -55,7 +55,7 @@ func (h history) attention(ctx context.Context, x handler.Request, q *Query) (an
 	down = slices.DeleteFunc(down, func(c concern) bool { return c.Since != 0 && int64(c.Since) <= q.Dismissed })
 	return map[string]any{
 		"services": report(down, complete), "queues": report(stuckQueues(ctx, x)),
-		"jobs": report(stuckJobs(ctx, x)), "locks": report(stuckLocks(ctx, x)),
+		"jobs": report(stuckJobs(ctx, x)), "locks": report(stuckLocks(ctx, x)), "accounts": report(h.nearLimits(x), true),
 	}, nil
 }
 
@@ -67,8 +67,8 @@ func older(x handler.Request, t op.Time, age time.Duration) bool {
 func (h history) downServices(x handler.Request) (all []concern, complete bool) {
 	list, complete := ownNames(x, discovery.Dir, maxChecked)
 	// The ACL of a service is gone with its node. A caller who passes both checks could list its name, or has a rule for it.
-	h.Observe(x.State(), x.Now())
-	gone := h.GoneServices(x.Now())
+	h.Past.Observe(x.State(), x.Now())
+	gone := h.Past.GoneServices(x.Now())
 	for _, path := range slices.Sorted(maps.Keys(gone)) {
 		if _, exists := x.State().Usage(path); !exists && x.State().Access().Allows(path, x.Auth(), op.Read) {
 			all = append(all, concern{Name: op.Base(path), Kind: "empty", Since: gone[path]})

@@ -44,16 +44,16 @@ func (v View) Answer(ctx context.Context, x handler.Request, q *Query) (*any, er
 }
 
 // history has the views that need more than one state.
-type history struct{ *vitals.Past }
+type history struct{ *vitals.Recorder }
 
 // All returns the views by name.
-func All(past *vitals.Past) map[string]View {
-	h := history{past}
+func All(r *vitals.Recorder) map[string]View {
+	h := history{r}
 	return map[string]View{
 		"children": children, "events": h.events, "rights": rights, "places": places, "search": search, "find": find,
 		"locks": locks, "lock": showLock, "elections": elections, "election": election, "sessions": sessions, "session": session,
 		"services": h.services, "service": service, "queues": queues, "queue": queueItems, "configs": configs,
-		"application": application, "attention": h.attention, "ephemerals": ephemerals, "jobs": jobs,
+		"application": application, "attention": h.attention, "ephemerals": ephemerals, "jobs": jobs, "accounts": accounts,
 		"job": func(ctx context.Context, x handler.Request, q *Query) (any, error) { return readJob(ctx, x, q.Name) },
 	}
 }
