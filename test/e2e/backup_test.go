@@ -47,7 +47,7 @@ func TestRestore(t *testing.T) {
 	n3 := c.members[2]
 	pollUntil(t, "state version 2", func() bool {
 		body, _ := n1.must(t, "GET", "/v1/cluster", "", nil)
-		return !strings.Contains(body, `"state_level":1`)
+		return !strings.Contains(body, `"state_level":1,`)
 	})
 	token := n1.admin(t, "accounts", "add", "ops")
 	n1.admin(t, "rules", "set", "/", "ops=admin")
