@@ -53,7 +53,7 @@ made up for it.`,
 				return adminFailed(err, listAccountsCommand, "set the limits of %q", in.Account)
 			}
 			a.Shown(answer.Body, "the limits are set; "+describeRate(account.Name, account.Rate))
-			return noteBusiest(ctx, a, *account)
+			return noteUse(a, raiseToBusiest(ctx, a, *account), *account)
 		}),
 	}
 
@@ -76,7 +76,7 @@ func setRate(ctx context.Context, a *command.Invocation, in *spec.AccountSetting
 	}
 
 	a.Shown(answer.Body, describeRate(in.Account, in.Rate))
-	return noteBusiest(ctx, a, *account)
+	return noteUse(a, raiseToBusiest(ctx, a, *account), *account)
 }
 
 func describeRate(account string, rate int) string {

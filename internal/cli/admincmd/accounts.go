@@ -171,7 +171,7 @@ func listAccounts(g *command.Globals) *cobra.Command {
 	return g.WithFlags(&cobra.Command{
 		Use:   "ls",
 		Short: "List the accounts with their tokens, limits and use",
-		Long: `List the accounts. Their use follows on standard error, as "USE of LIMIT" if there is a limit. Connections and the
+		Long: `List the accounts. The last four columns have their use, as "USE of LIMIT" if there is a limit. Connections and the
 byte rate are those of the busiest member in --endpoints; with -o json, those of the member that responds.`,
 		Example: "  coord accounts ls",
 		Args:    command.NoArgs,
@@ -180,16 +180,19 @@ byte rate are those of the busiest member in --endpoints; with -o json, those of
 			if err != nil {
 				return adminFailed(err, listAccountsCommand, "list the accounts")
 			}
-			rows := [][]string{{"NAME", "ADMIN", "RATE", "TOKENS"}}
+
+			whose := raiseToBusiest(ctx, a, l.Accounts...)
+			rows := [][]string{{"NAME", "ADMIN", "RATE", "TOKENS", "SESSIONS", "RESULTS", "CONNECTIONS", "BYTE-RATE"}}
 			for _, x := range l.Accounts {
 				admin := map[bool]string{true: "yes", false: "no"}[x.Administrator]
-				rows = append(rows, []string{x.Name, admin, command.LimitCell(int64(x.Rate)), tokensCell(x.Tokens)})
+				row := []string{x.Name, admin, command.LimitCell(int64(x.Rate)), tokensCell(x.Tokens)}
+				rows = append(rows, append(row, useCells(x)...))
 			}
 			err = wholeList(a, "accounts", answer, rows)
 			if err != nil || len(l.Accounts) == 0 || a.Output == "json" || a.Output == "raw" {
 				return err
 			}
-			return noteBusiest(ctx, a, l.Accounts...)
+			return explainUse(a, whose, l.Accounts...)
 		}),
 	})
 }

@@ -2,26 +2,21 @@ package admincmd
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
-	"text/tabwriter"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/protocol/room"
 )
 
 const respondent = "the member that responded; others may have more"
 
-// noteBusiest is noteUse with the highest use among the endpoints that respond in time.
-func noteBusiest(ctx context.Context, a *command.Invocation, accounts ...spec.Account) error {
-	if err := a.Out.Flush(); err != nil { // before the notes
-		return err
-	}
-	if len(a.Endpoints) == 1 {
-		return noteUse(a, respondent, accounts...)
+// raiseToBusiest gives the accounts their highest use among the endpoints that respond in time. It
+// returns whose use they have.
+func raiseToBusiest(ctx context.Context, a *command.Invocation, accounts ...spec.Account) string {
+	if len(a.Endpoints) == 1 || a.Output == "json" || a.Output == "raw" {
+		return respondent
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, stragglerTime)
@@ -47,36 +42,50 @@ func noteBusiest(ctx context.Context, a *command.Invocation, accounts ...spec.Ac
 			}
 		}
 	}
-	return noteUse(a, whose, accounts...)
+	return whose
 }
 
 // lacksUse is true for the responses of members of release 0.9.
 func lacksUse(x spec.Account) bool { return x.Limits == nil }
 
-// noteUse prints the use beside the limits, and warns of those that are near. It uses standard
-// error, because scripts take the rest of a line of "accounts ls" for the tokens.
-func noteUse(a *command.Invocation, whose string, accounts ...spec.Account) (err error) {
+// useCells returns the columns of "accounts ls" that show the use.
+func useCells(x spec.Account) (cells []string) {
+	if lacksUse(x) {
+		return []string{"?", "?", "?", "?"}
+	}
+	for _, g := range x.Limits.Gauges() {
+		cells = append(cells, g.String())
+	}
+	return cells
+}
+
+// noteUse shows the use of one account, behind the command's output.
+func noteUse(a *command.Invocation, whose string, x spec.Account) error {
+	if err := a.Out.Flush(); err != nil || lacksUse(x) {
+		return err
+	}
+
+	for _, g := range x.Limits.Gauges() {
+		if g.Limit == 0 {
+			a.Note("%s: %s, without a limit", g.Name, g)
+		} else {
+			a.Note("%s: %s", g.Name, g)
+		}
+	}
+	return explainUse(a, whose, x)
+}
+
+// explainUse says whose use was shown, and warns of the limits that are near.
+func explainUse(a *command.Invocation, whose string, accounts ...spec.Account) error {
+	if err := a.Out.Flush(); err != nil { // before the notes
+		return err
+	}
 	if slices.ContainsFunc(accounts, lacksUse) {
 		a.Note("the use of accounts is unknown, because the member that responded runs an older release")
 		return nil
 	}
 
-	w := tabwriter.NewWriter(a.IO.Messages(), 0, 1, 2, ' ', 0)
-	if !a.Quiet && a.Output != "json" {
-		fmt.Fprint(w, "\nUSED BY")
-		for _, g := range new(room.AccountUse).Gauges() {
-			fmt.Fprint(w, "\t", strings.ToUpper(g.Name))
-		}
-		for _, x := range accounts {
-			fmt.Fprint(w, "\n", x.Name)
-			for _, g := range x.Limits.Gauges() {
-				fmt.Fprint(w, "\t", g)
-			}
-		}
-		fmt.Fprintf(w, "\nconnections and byte-rate are those of %s\n", whose)
-		err = w.Flush()
-	}
-
+	a.Note("connections and byte-rate are those of %s", whose)
 	for _, x := range accounts {
 		for _, g := range x.Limits.Gauges() {
 			if g.Near() {
@@ -84,5 +93,5 @@ func noteUse(a *command.Invocation, whose string, accounts ...spec.Account) (err
 			}
 		}
 	}
-	return err
+	return nil
 }
