@@ -48,8 +48,8 @@ func TestTeamSeesOnlyItsOwnLimits(t *testing.T) {
 	_, shop := closeCluster(t)
 	other := outputOf(t, "accounts add other")
 	outputOf(t, "accounts set shop --sessions 1 --rate 50")
-	if got := outputOf(t, "accounts ls"); !strings.HasSuffix(got, "\nshop   no     50    first") {
-		t.Errorf("accounts ls: got %q, want a table that ends with the tokens", got)
+	if got := outputOf(t, "accounts ls"); !strings.Contains(got, "\nshop   no     50    first   0 of 1") {
+		t.Errorf("accounts ls: got %q, want the use behind the columns of earlier releases", got)
 	}
 
 	t.Setenv("COORD_TOKEN", shop)
