@@ -73,6 +73,7 @@ var experiments = []struct {
 	{"many leases and watches", (*bench).growth},
 	{journalID, (*bench).journalCost},
 	{greedyID, (*bench).greedy},
+	{floodID, (*bench).flood},
 	{queueID, (*bench).queueWorkers},
 	{applicationID, (*bench).application},
 	{stormID, (*bench).storm},
@@ -105,7 +106,7 @@ func main() {
 	flag.BoolVar(&b.markdown, "markdown", false, "print tables in Markdown")
 	flag.BoolVar(&b.write, "write", false, "write the figures into the docs, the plot and README.md; other measurements keep theirs")
 	flag.StringVar(&b.profiles, "profiles", "", "`directory` for profiles of coord, which are taken after each measurement")
-	childOf := flag.String("child", "", "run as echo, net/http or greedy; used by this program itself")
+	childOf := flag.String("child", "", "run as echo, net/http, greedy or flood; used by this program itself")
 	listen := flag.String("listen", "", "address of the server, for -child")
 	flag.Parse()
 	if *port {
@@ -115,6 +116,8 @@ func main() {
 	switch {
 	case *childOf == "greedy":
 		err = beGreedy(*listen)
+	case *childOf == "flood":
+		err = beFlood(*listen)
 	case *childOf != "":
 		err = child(*childOf, *listen)
 	case *list:
