@@ -20,7 +20,7 @@ type closedCluster struct {
 	ops   string // token of the administrator
 }
 
-func startClosedCluster(t *testing.T) *closedCluster {
+func startClosedCluster(t *testing.T, changes ...func(*process)) *closedCluster {
 	c := &closedCluster{certs: newCA(t)}
 	https := &http.Client{Transport: &http.Transport{TLSClientConfig: clientConfig(c.certs)}}
 
@@ -29,6 +29,9 @@ func startClosedCluster(t *testing.T) *closedCluster {
 	c.cluster = &cluster{t: t, env: env, prepare: func(p *process) {
 		p.flags = []string{"--tls-dir", filepath.Join(c.certs, p.name)}
 		p.https = https
+		for _, change := range changes {
+			change(p)
+		}
 	}}
 	c.startMembers(t, 3)
 
