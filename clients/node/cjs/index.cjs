@@ -67,6 +67,7 @@ var GrantLostError = class extends CoordError {
 var temporary = /* @__PURE__ */ new WeakSet();
 var problems = /* @__PURE__ */ new WeakMap();
 var fromMember = /* @__PURE__ */ __name((error) => Boolean(problems.get(error)?.code), "fromMember");
+var atLimit = /* @__PURE__ */ __name((error) => error instanceof CoordError && error.code === "rate_limited" && !!problems.get(error)?.limit, "atLimit");
 function unreachable(detail, sent = false) {
   const hint = "Check COORD_ENDPOINTS, and for TLS COORD_CACERT, with `coord status`.";
   const error = new CoordError("unreachable", detail, hint);
@@ -526,9 +527,10 @@ var Lease = class extends Scope {
    * This needs no key: a lease whose response is lost stays empty, and expires.
    * @param {number} ttl @param {number} [end]
    */
-  async open(ttl, end) {
+  async open(ttl, end, { optional = false } = {}) {
     const body = toJson({ ttl: `${Math.ceil(ttl)}ms`, name: PROCESS_NAME });
-    const it = await this.transport.call(this, { method: "POST", target: "/v1/leases", body }, end);
+    const request = { method: "POST", target: "/v1/leases", body, optional };
+    const it = await this.transport.call(this, request, end);
     this.exists = true;
     this.path = `/v1/leases/${it.id}`;
     this.headers = { "coord-session": it.id, "coord-session-secret": it.secret };
@@ -959,6 +961,7 @@ var Transport = class {
   async call(scope, request, end = now() + this.settings.timeout) {
     const repeatable = !request.writes || request.headers?.["idempotency-key"];
     let [inDoubt, patience] = [false, PATIENCE];
+    const lastRound = [];
     let error;
     for (let attempts = 1; ; attempts++) {
       const sent = now();
@@ -968,6 +971,9 @@ var Transport = class {
       } catch (failure) {
         error = ours(failure);
       }
+      lastRound.unshift(error);
+      lastRound.splice(this.#pools.length);
+      if (request.optional && atLimit(error)) break;
       if (attempts === 1) end += Math.min(request.wait ?? 0, now() - sent);
       if (now() - sent > 0.9 * patience) patience *= 1.5;
       inDoubt ||= problems.get(error)?.outcome === "unknown";
@@ -984,7 +990,9 @@ var Transport = class {
       error = new OutcomeUnknownError("outcome_unknown", detail, hint);
       temporary.add(error);
     }
-    throw error;
+    const refusal = lastRound.find((e) => fromMember(e) && problems.get(e)?.outcome !== "unknown");
+    const unsent = error.code === "unreachable" && problems.get(error)?.outcome === "refused";
+    throw refusal && unsent && temporary.has(error) ? refusal : error;
   }
   /**
    * Makes one attempt. After a temporary failure, the next member is used.
@@ -1150,6 +1158,25 @@ var GrantLease = class extends Lease {
     held.grant.check();
     return held;
   }
+  /**
+   * Renews the lease after a refusal, and returns whether it can serve the next request. Unlike a
+   * new lease, this costs no write. A proxy may have sent the request twice, so the refusal alone
+   * doesn't rule out a grant.
+   * @param {number} end
+   */
+  async keepIfEmpty(end) {
+    if (!this.exists) return false;
+    const { transport, headers, path } = this;
+    end = Math.min(end, now() + transport.settings.timeout);
+    try {
+      await transport.call(this, { method: "PUT", target: `${path}/keepalive`, headers }, end);
+      const { nodes } = await transport.call(this, { method: "GET", target: path, headers }, end);
+      return !nodes?.length;
+    } catch (error) {
+      ours(error);
+      return false;
+    }
+  }
   /** Ends the wait for a grant. One that has arrived is still renewed. */
   async stopWaiting() {
     const waiting = this.#waiting;
@@ -1237,6 +1264,7 @@ var GrantLease = class extends Lease {
 
 // src/holder.js
 var TAKEN = ["lock_held", "node_exists", "no_space", "quota_exceeded"];
+var ROUND = 100;
 var Holder = class extends Scope {
   static {
     __name(this, "Holder");
@@ -1297,7 +1325,9 @@ var Holder = class extends Scope {
         this.backoff.reset();
         return held;
       } catch (failure) {
-        await this.leave(Math.max(limit - now(), 250));
+        const leave = /* @__PURE__ */ __name(() => this.leave(Math.max(limit - now(), 250)), "leave");
+        const kept = atLimit(failure) && await this.#lease?.keepIfEmpty(limit);
+        if (!kept || this.cancelled || now() >= limit) await leave();
         this.check();
         let error = ours(failure);
         if (error.code === "closed") error = unreachable("the member doesn't respond");
@@ -1307,6 +1337,10 @@ var Holder = class extends Scope {
         if (!(trouble || TAKEN.includes(error.code)) || left <= 0) throw this.#explain(error);
         patience = Math.min(1.5 * patience, Math.max(PATIENCE, timeout));
         await this.backoff.wait(error, left);
+        if (error.code === "rate_limited" && limit - now() < ROUND) {
+          await leave();
+          throw error;
+        }
       }
     }
   }
@@ -1887,10 +1921,11 @@ var Writer = class {
       const status = { method: "GET", target: "/v1/cluster" };
       const known = Boolean(this.#lease);
       if (known || (await this.transport.call(root, status, end)).state_level >= LEASE_VERSION) {
-        await lease.open(LEASE_MS + 6 * settings.timeout, end);
+        await lease.open(LEASE_MS + 6 * settings.timeout, end, { optional: true });
       }
     } catch (error) {
-      if (!["denied", "unauthenticated", "quota_exceeded"].includes(ours(error).code)) throw error;
+      const forbidden = ["denied", "unauthenticated", "quota_exceeded"].includes(ours(error).code);
+      if (!(forbidden || atLimit(error))) throw error;
     } finally {
       if (!lease.path) await lease.close();
     }

@@ -23,12 +23,16 @@ export const temporary = new WeakSet();
 
 /**
  * The problem documents. Only those of a member have a code.
- * @type {WeakMap<Error, { outcome: string, operation?: string, code?: string }>}
+ * @type {WeakMap<Error, { outcome: string, operation?: string, code?: string, limit?: number }>}
  */
 export const problems = new WeakMap();
 
 /** Tells a member's error from one of a proxy or the library. @param {Error} error */
 export const fromMember = (error) => Boolean(problems.get(error)?.code);
+
+/** Unlike its rate, a limit of the account may refuse for long. @param {unknown} error */
+export const atLimit = (error) =>
+  error instanceof CoordError && error.code === "rate_limited" && !!problems.get(error)?.limit;
 
 /** @param {string} detail */
 export function unreachable(detail, sent = false) {

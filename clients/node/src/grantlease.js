@@ -57,6 +57,27 @@ export class GrantLease extends Lease {
     return held;
   }
 
+  /**
+   * Renews the lease after a refusal, and returns whether it can serve the next request. Unlike a
+   * new lease, this costs no write. A proxy may have sent the request twice, so the refusal alone
+   * doesn't rule out a grant.
+   * @param {number} end
+   */
+  async keepIfEmpty(end) {
+    if (!this.exists) return false;
+
+    const { transport, headers, path } = this;
+    end = Math.min(end, now() + transport.settings.timeout);
+    try {
+      await transport.call(this, { method: "PUT", target: `${path}/keepalive`, headers }, end);
+      const { nodes } = await transport.call(this, { method: "GET", target: path, headers }, end);
+      return !nodes?.length;
+    } catch (error) {
+      ours(error);
+      return false; // the release reports any trouble that lasts
+    }
+  }
+
   /** Ends the wait for a grant. One that has arrived is still renewed. */
   async stopWaiting() {
     const waiting = this.#waiting;

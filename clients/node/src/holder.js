@@ -1,7 +1,7 @@
 // The rules for holders, which are the same for locks, terms, runs, instances and items.
 import { inspect } from "node:util";
 import { now, within } from "./clock.js";
-import { GrantLostError, OutcomeUnknownError } from "./errors.js";
+import { GrantLostError, OutcomeUnknownError, atLimit } from "./errors.js";
 import { fromMember, hasOwnCause, ours, problems, temporary, unreachable } from "./errors.js";
 import { Held } from "./grant.js";
 import { GrantLease } from "./grantlease.js";
@@ -14,9 +14,10 @@ import { shellWord, url } from "./values.js";
 /** @import { Request, Transport } from "./transport.js" */
 
 const TAKEN = ["lock_held", "node_exists", "no_space", "quota_exceeded"];
+const ROUND = 100; // with less time, an attempt may only get to a member that is down
 
 /**
- * Acquires one thing, as often as needed. After any trouble, it takes a new lease.
+ * Acquires one thing, as often as needed. If in doubt, it takes a new lease.
  *
  * Cancelling ends its wait, and signals its block (the program's function). The lease is no child
  * of this scope, because it must be renewed until the block has ended.
@@ -78,7 +79,9 @@ export class Holder extends Scope {
         this.backoff.reset();
         return held;
       } catch (failure) {
-        await this.leave(Math.max(limit - now(), 250));
+        const leave = () => this.leave(Math.max(limit - now(), 250));
+        const kept = atLimit(failure) && (await this.#lease?.keepIfEmpty(limit));
+        if (!kept || this.cancelled || now() >= limit) await leave();
         this.check();
         let error = ours(failure);
         if (error.code === "closed") error = unreachable("the member doesn't respond");
@@ -89,6 +92,11 @@ export class Holder extends Scope {
         if (!(trouble || TAKEN.includes(error.code)) || left <= 0) throw this.#explain(error);
         patience = Math.min(1.5 * patience, Math.max(PATIENCE, timeout));
         await this.backoff.wait(error, left);
+
+        if (error.code === "rate_limited" && limit - now() < ROUND) {
+          await leave();
+          throw error;
+        }
       }
     }
   }

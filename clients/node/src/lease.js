@@ -30,9 +30,10 @@ export class Lease extends Scope {
    * This needs no key: a lease whose response is lost stays empty, and expires.
    * @param {number} ttl @param {number} [end]
    */
-  async open(ttl, end) {
+  async open(ttl, end, { optional = false } = {}) {
     const body = toJson({ ttl: `${Math.ceil(ttl)}ms`, name: PROCESS_NAME });
-    const it = await this.transport.call(this, { method: "POST", target: "/v1/leases", body }, end);
+    const request = { method: "POST", target: "/v1/leases", body, optional };
+    const it = await this.transport.call(this, request, end);
     this.exists = true;
     this.path = `/v1/leases/${it.id}`;
     this.headers = { "coord-session": it.id, "coord-session-secret": it.secret };

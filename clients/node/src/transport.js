@@ -1,7 +1,7 @@
 // Requests over HTTP: connections, the change of members, and retries.
 import { now } from "./clock.js";
 import { CoordError, OutcomeUnknownError, ours } from "./errors.js";
-import { fromMember, problems, temporary, unreachable } from "./errors.js";
+import { atLimit, fromMember, problems, temporary, unreachable } from "./errors.js";
 import { Pool } from "./pool.js";
 import { Scope } from "./scope.js";
 import { isSuccess } from "./success.js";
@@ -28,6 +28,7 @@ const FIRST_REFRESH = 500; // a short script needs no other address, and a looku
  * @property {boolean} [writes] it matters whether, and how often, it takes effect
  * @property {boolean} [renews] it keeps a grant alive
  * @property {boolean} [forItem] it may claim an item of a queue
+ * @property {boolean} [optional] it isn't retried at a limit of the account
  */
 
 export class Transport {
@@ -47,6 +48,7 @@ export class Transport {
   async call(scope, request, end = now() + this.settings.timeout) {
     const repeatable = !request.writes || request.headers?.["idempotency-key"];
     let [inDoubt, patience] = [false, PATIENCE];
+    const lastRound = [];
     let error;
 
     for (let attempts = 1; ; attempts++) {
@@ -57,6 +59,10 @@ export class Transport {
       } catch (failure) {
         error = ours(failure);
       }
+
+      lastRound.unshift(error);
+      lastRound.splice(this.#pools.length);
+      if (request.optional && atLimit(error)) break;
 
       if (attempts === 1) end += Math.min(request.wait ?? 0, now() - sent);
       if (now() - sent > 0.9 * patience) patience *= 1.5; // all members may be that slow
@@ -77,7 +83,11 @@ export class Transport {
       error = new OutcomeUnknownError("outcome_unknown", detail, hint);
       temporary.add(error);
     }
-    throw error;
+
+    // One member that is down doesn't explain why the others refuse.
+    const refusal = lastRound.find((e) => fromMember(e) && problems.get(e)?.outcome !== "unknown");
+    const unsent = error.code === "unreachable" && problems.get(error)?.outcome === "refused";
+    throw refusal && unsent && temporary.has(error) ? refusal : error;
   }
 
   /**

@@ -4,7 +4,7 @@
 // of a lease end with it, so writes go into a lease that holds nothing else, and is soon replaced.
 import { randomUUID } from "node:crypto";
 import { clearTimeout, now, setTimeout } from "./clock.js";
-import { ours } from "./errors.js";
+import { atLimit, ours } from "./errors.js";
 import { Lease } from "./lease.js";
 import { Scope } from "./scope.js";
 import { merged } from "./values.js";
@@ -76,11 +76,12 @@ export class Writer {
       const known = Boolean(this.#lease);
       if (known || (await this.transport.call(root, status, end)).state_level >= LEASE_VERSION) {
         // It needs no keep-alives, because its ttl outlasts the last retry of its last write.
-        await lease.open(LEASE_MS + 6 * settings.timeout, end);
+        await lease.open(LEASE_MS + 6 * settings.timeout, end, { optional: true });
       }
     } catch (error) {
       // A caller may be allowed to write, but not to read the status or open another lease.
-      if (!["denied", "unauthenticated", "quota_exceeded"].includes(ours(error).code)) throw error;
+      const forbidden = ["denied", "unauthenticated", "quota_exceeded"].includes(ours(error).code);
+      if (!(forbidden || atLimit(error))) throw error;
     } finally {
       if (!lease.path) await lease.close();
     }

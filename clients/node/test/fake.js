@@ -49,7 +49,8 @@ export function fake(respond = () => {}, options = {}) {
     }
 
     const headers = { "content-type": "application/json", "coord-max-state-version": "9" };
-    return [{ headers, statusCode: body.code ? 409 : 200 }, Buffer.from(JSON.stringify(body))];
+    const statusCode = body.status ?? (body.code ? 409 : 200);
+    return [{ headers, statusCode }, Buffer.from(JSON.stringify(body))];
   };
 
   const client = new Client({ endpoints: "one,two", onWarning() {}, ...options });

@@ -16,6 +16,7 @@ class CoordError(Exception):
     _temporary = False  # another member, or a later attempt, may succeed
     _outcome = "refused"  # of one attempt, as in a problem document
     _from_member = False  # and not from a proxy or the library
+    _at_limit = False  # of the account; unlike its rate, such a limit may refuse for long
     _of_operation = False  # a part of a transaction has failed, not the fence around it
 
     def __init__(self, code: str, detail: str, hint: str = "") -> None:

@@ -69,6 +69,21 @@ class GrantLease(Lease):
             self.cancelled.wait(self._sent + 1 - time.monotonic())  # if the poll has ended early
         return response
 
+    def keep_if_empty(self, end: float) -> bool:
+        """Renews the lease after a refusal, and returns whether it can serve the next request.
+
+        Unlike a new lease, this costs no write. A proxy may have sent the request twice, so the
+        refusal alone doesn't rule out a grant.
+        """
+        end = min(end, time.monotonic() + self.transport.timeout)
+        renew = Request("PUT", f"{self.path}/keepalive", None, self.headers)
+        read = Request("GET", self.path, None, self.headers)
+        try:
+            self.transport.call(self, renew, end)
+            return not self.transport.call(self, read, end).get("nodes")
+        except CoordError:
+            return False  # the release reports any trouble that lasts
+
     def enter(self, held: H, patience: float) -> H:
         """Begins the block of the grant that `ask` has returned."""
         # A grant renews its lease, but all we know is that it came after the request.

@@ -28,7 +28,7 @@ class NotDue(Exception):
 
 
 class Holder(Scope, Generic[H]):
-    """Acquires one thing, as often as needed. After any trouble, it takes a new lease.
+    """Acquires one thing, as often as needed. If in doubt, it takes a new lease.
 
     A holder with a `drain`, even of 0, ends in the first step of a close.
     """
@@ -63,6 +63,7 @@ class Holder(Scope, Generic[H]):
             self._parent.cancelled.wait()
 
     def acquire(self, wait: float = math.inf) -> H:
+        """The caller must release, even after an error."""
         began = time.monotonic()
         end = began + max(wait, self.transport.timeout)
         backoff, patience = Backoff(self, self.what), PATIENCE
@@ -76,7 +77,8 @@ class Holder(Scope, Generic[H]):
             except CoordError as failure:
                 error = failure
 
-            self.release(end)
+            if not (error._at_limit and self._leased and self.lease.keep_if_empty(end)):
+                self.release(end)
             self.check()
             if error.code == "closed":  # only the lease was
                 error = unreachable("the member doesn't respond")

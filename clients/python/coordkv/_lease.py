@@ -23,6 +23,7 @@ class Lease(Scope):
     """Each lease closes itself, so all close at once, and no signal interrupts a release."""
 
     released = False
+    _optional = False  # as in a Request
     _thread: threading.Thread | None = None
 
     def __init__(self, transport: Transport, parent: Scope, ttl: float, end: float) -> None:
@@ -33,7 +34,8 @@ class Lease(Scope):
 
         # This needs no key: a lease whose response is lost stays empty, and expires.
         body = json.dumps({"ttl": f"{ttl:.3f}s", "name": process_name()}).encode()
-        opened = transport.call(self, Request("POST", "/v1/leases", body), end)
+        request = Request("POST", "/v1/leases", body, optional=self._optional)
+        opened = transport.call(self, request, end)
         self.path = f"/v1/leases/{opened['id']}"
         self.headers = {"coord-session": opened["id"], "coord-session-secret": opened["secret"]}
         self.ttl = seconds(opened["ttl"])  # the cluster's limits may have changed it

@@ -8,6 +8,7 @@ import random
 import re
 import ssl
 import time
+from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass, field
 from http.client import HTTPException, HTTPResponse
@@ -40,6 +41,7 @@ class Request:
     wait: float = 0  # seconds for which the member may hold back its response
     writes: bool = False  # it matters whether, and how often, it takes effect
     renews: bool = False
+    optional: bool = False  # it isn't retried at a limit of the account
 
 
 class Transport:
@@ -64,6 +66,7 @@ class Transport:
         end = end or began + self.timeout
         repeatable = not request.writes or "idempotency-key" in request.headers
         in_doubt, attempts, patience = False, 0, PATIENCE
+        last_round: deque[CoordError] = deque(maxlen=len(self._pools))
 
         while True:
             sent = time.monotonic()
@@ -72,6 +75,10 @@ class Transport:
                 return self.send(scope, request, min(patience, left) if repeatable else left)
             except CoordError as failure:
                 error = failure
+
+            last_round.append(error)
+            if request.optional and error._at_limit:
+                break
 
             now = time.monotonic()
             attempts += 1
@@ -92,7 +99,11 @@ class Transport:
             detail = f"{request.method} {request.target} may have taken effect: {error._summary}"
             hint = "Repeat it only if it may take effect twice, or has a condition."
             raise OutcomeUnknownError("outcome_unknown", detail, hint)
-        raise error
+
+        # One member that is down doesn't explain why the others refuse.
+        refusals = [each for each in last_round if each._from_member and each._outcome != "unknown"]
+        unsent = error.code == "unreachable" and error._temporary and error._outcome == "refused"
+        raise refusals[-1] if refusals and unsent else error
 
     def send(self, scope: Scope, request: Request, patience: float, member: int = -1) -> Any:
         """Makes one attempt. After a temporary failure, the next member is used."""
@@ -207,6 +218,7 @@ class Transport:
             error = CoordError(fields["code"], detail, fields.get("hint", ""))
             error._outcome, error._of_operation = fields["outcome"], "operation" in fields
             error._from_member = True
+            error._at_limit = error.code == "rate_limited" and "limit" in fields
         elif status == 413:
             error = CoordError("too_large", f"the proxy at {endpoint} refuses a body of this size")
         else:

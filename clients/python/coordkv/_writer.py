@@ -29,6 +29,8 @@ DATA_ROUTE = re.compile(r"/v1/(nodes|txn|counters|config|queues/[^/?]+/(items|fa
 class KeyLease(Lease):
     """It needs no keep-alives, because its ttl outlasts the last retry of its last write."""
 
+    _optional = True
+
     def __init__(self, transport: Transport, end: float) -> None:
         opened, ttl = time.monotonic(), LEASE_SECONDS + 6 * transport.timeout
         super().__init__(transport, transport.root, ttl, end)
@@ -110,7 +112,8 @@ class Writer:
                 return
         except CoordError as error:
             # A caller may be allowed to write, but not to read the status or open another lease.
-            if error.code not in ("denied", "unauthenticated", "quota_exceeded"):
+            forbidden = error.code in ("denied", "unauthenticated", "quota_exceeded")
+            if not (forbidden or error._at_limit):
                 raise
         self._no_lease_until = time.monotonic() + 10
 

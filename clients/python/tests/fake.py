@@ -17,6 +17,7 @@ class FakeCluster(unittest.TestCase):
         self.sent = []  # pairs of member and request
         self.leases = set()
         self.failures = {}  # for each beginning of a target, an iterator of errors
+        self.owned = ["/queues/q/claims/1"]  # by every lease
         self.claim_owner = None
         self._numbers = itertools.count(1)
 
@@ -49,7 +50,7 @@ class FakeCluster(unittest.TestCase):
         if target.startswith("/v1/leases/") and request.method == "DELETE":
             self.leases.discard(lease)
         if target.startswith("/v1/leases/"):
-            return {"nodes": ["/queues/q/claims/1"]}
+            return {"nodes": self.owned}
         if "since=" in target:
             scope.cancelled.wait()
             scope.check()

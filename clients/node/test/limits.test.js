@@ -1,0 +1,65 @@
+import { equal, ok, rejects } from "node:assert/strict";
+import { test } from "node:test";
+import { unreachable } from "../src/errors.js";
+import { SILENCE, fake, sleep, time } from "./fake.js";
+
+const RATE = { status: 429, code: "rate_limited", outcome: "refused" };
+const LIMIT = { ...RATE, limit: 1 };
+const [OPEN, RELEASE] = ["POST /v1/leases", "DELETE /v1/leases/s-1"];
+const [LOCK, KEEP_ALIVE] = ["POST /v1/locks/a", "PUT /v1/leases/s-1/keepalive"];
+const nothing = () => {};
+const down = () => Promise.reject(unreachable("down"));
+
+for (const [name, refusal, lease] of [
+  ["goes without a lease at the limit of sessions", LIMIT, undefined],
+  ["waits for its lease at the rate", RATE, "s-1"],
+]) {
+  test(`a write ${name}`, async () => {
+    const responses = [{ state_level: 9 }, refusal];
+    const { client, sent } = fake(() => responses.shift());
+    await client.set("/a", "");
+    equal(sent.at(-1).headers["coord-session"], lease);
+    ok(sent.at(-1).headers["idempotency-key"]);
+    await client.close();
+  });
+}
+
+test("a refusal wins over a failed connect of its round", async () => {
+  for (const [code, respond] of [
+    ["rate_limited", () => RATE],
+    ["unreachable", () => (time ? down() : RATE)],
+    ["outcome_unknown", () => (time ? RATE : SILENCE)],
+  ]) {
+    const { client } = fake((route, { host }) => {
+      if (route.startsWith("GET")) return null;
+      return host === "one" ? respond() : down();
+    });
+    await rejects(client.set("/a", ""), { code });
+  }
+});
+
+test("a waiter's last attempt doesn't hide the refusal of its lease", async (t) => {
+  t.mock.method(Math, "random", () => 0);
+  const { client } = fake((_, { host }) => (host === "one" ? down() : LIMIT));
+  await rejects(client.lock("a", nothing, { waitMs: 0 }), { code: "rate_limited" });
+});
+
+for (const [name, responses, keeps] of [
+  ["keeps its lease", {}, true],
+  ["replaces a lease with a node", { "GET /v1/leases/s-1": { nodes: ["/a"] } }, false],
+  ["replaces an ended lease", { [KEEP_ALIVE]: { code: "no_session", outcome: "refused" } }, false],
+]) {
+  test(`a refused waiter ${name}, and leaves none`, async () => {
+    const { client, times } = fake((route) => (route === LOCK ? LIMIT : responses[route]));
+    await rejects(client.lock("a", nothing, { waitMs: 30_000 }), { code: "rate_limited" });
+    equal(times(OPEN).length, keeps ? 1 : times(LOCK).length);
+    equal(times(RELEASE).length, times(OPEN).length);
+  });
+}
+
+test("a refused worker keeps its lease until the close", async () => {
+  const { client, times } = fake((route) => (route.endsWith("receive") ? LIMIT : null));
+  await Promise.all([client.work("a", nothing), sleep(30_000).then(() => client.close())]);
+  equal(times(OPEN).length, 1);
+  equal(times(RELEASE).length, 1);
+});

@@ -1,0 +1,78 @@
+import asyncio
+import itertools
+import json
+from unittest import mock
+
+import coordkv
+from coordkv import aio
+from coordkv._errors import unreachable
+
+from .fake import FakeCluster
+
+
+class LimitsTest(FakeCluster):
+    def setUp(self):
+        super().setUp()
+        self.owned = []
+        self.patch(mock.patch("coordkv._scope.Backoff.wait"))
+
+    def refusal(self, **fields):
+        response = mock.MagicMock(status=429)
+        response.headers.get_content_type.return_value = "application/problem+json"
+        body = json.dumps({"code": "rate_limited", "outcome": "refused", **fields})
+        with self.assertRaises(coordkv.CoordError) as raised:
+            self.client._where()[0]._parse("a", None, response, body)
+        return raised.exception
+
+    def test_write_goes_without_a_lease_at_the_limit_of_sessions(self):
+        async def write():
+            async with aio.Client("a") as client:
+                await client.set("/a", "")
+
+        for call in (lambda: self.client.set("/a", ""), lambda: asyncio.run(write())):
+            self.failures["/v1/leases"] = iter([self.refusal(limit=1)])
+            call()
+            self.assertEqual(list(self.requests("/v1/nodes")[-1].headers), ["idempotency-key"])
+
+    def test_write_waits_for_its_lease_at_the_rate(self):
+        self.failures["/v1/leases"] = iter([self.refusal()])
+        self.client.set("/a", "")
+        self.assertIn("coord-session", self.requests("/v1/nodes")[0].headers)
+
+    def test_refusal_wins_over_a_failed_connect_of_its_round(self):
+        refused, down = self.refusal(), unreachable("down")
+        for code, errors in [
+            ("rate_limited", [refused]),
+            ("unreachable", [down, down, refused]),
+            ("outcome_unknown", [unreachable("reset", sent=True), refused]),
+        ]:
+            self.failures["/v1/nodes"] = itertools.chain(errors, itertools.repeat(down))
+            pauses = [0, 1000] if code == "unreachable" else [1000]  # the long one ends the call
+            with mock.patch("random.uniform", side_effect=pauses):
+                self.assertRaisesRegex(coordkv.CoordError, f"^{code}", self.client.set, "/a", "")
+
+    def leases_for_a_lock(self):
+        self.failures["/v1/locks"] = itertools.repeat(self.refusal(limit=1), 2)
+        with self.client.lock("l") as grant:
+            pass
+        self.assertFalse(self.leases)
+        return grant.token
+
+    def test_refused_waiter_keeps_its_lease(self):
+        self.assertEqual(self.leases_for_a_lock(), 1)
+        self.assertEqual(len(self.requests("/v1/leases/1/keepalive")), 2)
+
+    def test_refused_waiter_replaces_a_lease_with_a_node(self):
+        self.owned = ["/locks/l/1"]
+        self.assertEqual(self.leases_for_a_lock(), 3)
+
+    def test_refused_waiter_replaces_an_expired_lease(self):
+        self.failures["/v1/leases/1"] = iter([coordkv.CoordError("session_expired", "")])
+        self.assertEqual(self.leases_for_a_lock(), 2)
+
+    def test_refused_waiter_closes_its_lease_when_it_gives_up(self):
+        self.failures["/v1/locks"] = itertools.repeat(self.refusal(limit=1))
+        with mock.patch("time.monotonic", lambda: len(self.requests("/v1/locks"))):
+            lock = self.client.lock("l", wait=1)
+            self.assertRaisesRegex(coordkv.CoordError, "rate_limited", lock.__enter__)
+        self.assertFalse(self.leases)
