@@ -120,6 +120,11 @@ func ends(err error) bool {
 // outOfReach records that no address works. If all members reject the credentials or are too old before the first connection, the
 // engine ends, because a retry is useless. After the first connection, it keeps trying.
 func (e *engine) outOfReach(errs []error) {
+	// Each member would repeat the limit of the account.
+	if i := slices.IndexFunc(errs, func(err error) bool { return endpoint.FailureOf(err) == endpoint.AccountLimit }); i >= 0 {
+		errs = errs[i : i+1]
+	}
+
 	problem := "couldn't reach any member"
 	switch {
 	case slices.ContainsFunc(errs, func(err error) bool { return fromMember(err) && !unavailable(err) }):

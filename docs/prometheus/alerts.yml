@@ -175,7 +175,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "An account of {{ $labels.job }} uses {{ $value | humanizePercentage }} of its {{ $labels.limit }} limit."
+          summary: "An account of {{ $labels.job }} uses {{ if gt $value 10.0 }}over 1000%{{ else }}{{ $value | humanizePercentage }}{{ end }} of its {{ $labels.limit }} limit."
           runbook: coord manual runbooks CoordAccountLimitNear
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordaccountlimitnear
       - alert: CoordRequestErrors

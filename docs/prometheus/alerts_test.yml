@@ -526,7 +526,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'coord_account_limit_used_ratio{job="coord", instance="n1", limit="connections"}', values: "0.79x4 0.8x5"}
-      - {series: 'coord_account_limit_used_ratio{job="coord", instance="n2", limit="connections"}', values: "0.1x4 0.9x5"}
+      - {series: 'coord_account_limit_used_ratio{job="coord", instance="n2", limit="connections"}', values: "0.1x4 0.9x3 6683"}
       - {series: 'coord_account_limit_used_ratio{job="coord", instance="n1", limit="byte-rate"}', values: "0x2 1 0x6"}
     alert_rule_test:
       - {eval_time: 3m, alertname: CoordAccountLimitNear, exp_alerts: []}
@@ -536,6 +536,14 @@ tests:
           - exp_labels: {severity: warning, job: coord, limit: connections}
             exp_annotations:
               summary: "An account of coord uses 90% of its connections limit."
+              runbook: coord manual runbooks CoordAccountLimitNear
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordaccountlimitnear
+      - eval_time: 9m
+        alertname: CoordAccountLimitNear
+        exp_alerts:
+          - exp_labels: {severity: warning, job: coord, limit: connections}
+            exp_annotations:
+              summary: "An account of coord uses over 1000% of its connections limit."
               runbook: coord manual runbooks CoordAccountLimitNear
               runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordaccountlimitnear
   - name: a certificate comes close to its end

@@ -26,7 +26,7 @@ func (d *drill) findsAccountLimits() {
 	d.must("coord accounts set shop --sessions 11")
 	d.findsNothing()
 	d.must("coord accounts set shop --sessions 10")
-	d.finds(2, "[account-limit] the account shop uses 80 % of its sessions limit (8 of 10);\ncoord accounts set shop --sessions 20\nproblems: 1")
+	d.finds(2, "[account-limit] the account shop uses 80 % of its sessions limit (8 of 10);\ncoord accounts set shop --sessions 20\ncoord sessions close ID --kill\nproblems: 1")
 	d.lacks("curl n1:7070/v1/cluster/vitals", "shop")
 	d.lacks("curl n1:7070/metrics", "shop")
 

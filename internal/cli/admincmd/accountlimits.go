@@ -52,7 +52,9 @@ made up for it.`,
 			if err != nil {
 				return adminFailed(err, listAccountsCommand, "set the limits of %q", in.Account)
 			}
-			a.Shown(answer.Body, "the limits are set; "+describeRate(account.Name, account.Rate))
+			warnOfUnit(a, "results", in.Results)
+			warnOfUnit(a, "byte-rate", in.ByteRate)
+			a.Shown(answer.Body, "the limits are set; "+describeRate(*account))
 			return noteUse(a, raiseToBusiest(ctx, a, *account), *account)
 		}),
 	}
@@ -75,13 +77,22 @@ func setRate(ctx context.Context, a *command.Invocation, in *spec.AccountSetting
 		return adminFailed(err, listAccountsCommand, "set the rate of %q", in.Account)
 	}
 
-	a.Shown(answer.Body, describeRate(in.Account, in.Rate))
+	a.Shown(answer.Body, describeRate(*account))
 	return noteUse(a, raiseToBusiest(ctx, a, *account), *account)
 }
 
-func describeRate(account string, rate int) string {
-	if rate == 0 {
-		return account + " may send any number of writes a second"
+func warnOfUnit(a *command.Invocation, flag string, size *int64) {
+	if size != nil && *size > 0 && *size < 1<<10 {
+		a.Warn("--%s is only %d B; if you meant more, add a unit, such as %[2]dMiB", flag, *size)
 	}
-	return fmt.Sprintf("%s is limited to %d writes a second at each member", account, rate)
+}
+
+func describeRate(x spec.Account) string {
+	switch l := x.Limits; {
+	case x.Rate > 0:
+		return fmt.Sprintf("%s is limited to %d writes a second at each member", x.Name, x.Rate)
+	case lacksUse(x), max(l.Sessions.Limit, l.Results.Limit, l.Connections.Limit, l.ByteRate.Limit) == 0:
+		return x.Name + " has no limit" // with a member of release 0.9, only the rate can be set
+	}
+	return x.Name + " may send any number of writes a second"
 }

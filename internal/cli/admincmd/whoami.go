@@ -38,8 +38,9 @@ A deeper rule that doesn't name you, or a node's ACL, can take a permission away
 
 			noteRights(a, who)
 			if x := who.Account; x != nil {
-				a.Note("%s", describeRate(x.Name, x.Rate))
-				return noteUse(a, respondent, spec.Account{Name: x.Name, Limits: &x.Limits})
+				account := spec.Account{Name: x.Name, Rate: x.Rate, Limits: &x.Limits}
+				a.Note("%s", describeRate(account))
+				return noteUse(a, respondent, account)
 			}
 			return nil
 		}),

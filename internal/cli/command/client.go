@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -45,6 +46,8 @@ type Globals struct {
 	newToken    func() (string, error) // reads the token again; nil if it can't change
 
 	extra []coord.Option // see WithClientOptions
+
+	refused atomic.Pointer[refusal] // the latest
 }
 
 type clientOptionsKey struct{}
@@ -238,11 +241,14 @@ func (g *Globals) ClientOptions() (opts []coord.Option) {
 // --verbose, it shows only errors.
 type requestLog struct{ g *Globals }
 
-func (l *requestLog) Enabled(_ context.Context, level slog.Level) bool {
-	return l.g.Verbose || level >= slog.LevelError
-}
+func (l *requestLog) Enabled(context.Context, slog.Level) bool { return true }
 
 func (l *requestLog) Handle(_ context.Context, r slog.Record) error {
+	l.g.recordRefusal(r)
+	if !l.g.Verbose && r.Level < slog.LevelError {
+		return nil
+	}
+
 	text, attrs := r.Message, map[string]slog.Value{}
 	r.Attrs(func(a slog.Attr) bool {
 		attrs[a.Key] = a.Value

@@ -45,7 +45,8 @@ func FlagError(c *cobra.Command, err error) error {
 // that check their values themselves, because their errors are more precise.
 func wants(kind string, bad *pflag.InvalidValueError) string {
 	// The library's errors have no type, and are the same for a number that is too large as for a word.
-	if !strings.HasPrefix(bad.Unwrap().Error(), "must be ") {
+	_, optional := bad.GetFlag().Value.(optionalFlag[int64])
+	if !strings.HasPrefix(bad.Unwrap().Error(), "must be ") && (!optional || kind != "int64") {
 		return ""
 	}
 	n, whole := new(big.Int).SetString(bad.GetValue(), 0)

@@ -18,7 +18,9 @@ func (a *Invocation) InSessions(ctx context.Context, name string, ttl time.Durat
 	LeaveAtHangup(false)
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	late := time.AfterFunc(time.Second, func() { a.Note("no member has opened a session yet; trying for %s (--timeout)", a.Timeout) })
+	late := time.AfterFunc(time.Second, func() {
+		a.Note("%s; trying for %s (--timeout)", a.refusalOr("no member has opened a session yet"), a.Timeout)
+	})
 	defer late.Stop()
 	limit := time.AfterFunc(a.Timeout, func() { stop(context.DeadlineExceeded) })
 	defer limit.Stop()

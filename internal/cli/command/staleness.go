@@ -51,7 +51,7 @@ func (s *Staleness) suspect(d time.Duration, why string) {
 		defer s.mu.Unlock()
 		if s.timer == t {
 			s.told = true
-			s.g.Note("no member serves this command, so it may be out of date; still trying (%s)", s.why)
+			s.g.Note("no member serves this command, so it may be out of date; still trying (%s)", s.g.refusalOr(s.why))
 		}
 	})
 	s.timer = t

@@ -25,9 +25,14 @@ func accountLimits(c *Cluster) (all []health.Finding) {
 					problem += " at " + member
 				}
 				most[key] = g.Used
-				found[key] = finding(condition.Warning, problem+"; at the limit, its new work is refused",
+				f := finding(condition.Warning, problem+"; at the limit, its new work is refused",
 					step("if a program leaks, repair it; otherwise an administrator can raise the limit",
 						"coord", "accounts", "set", account, "--"+g.Name, fmt.Sprint(g.Raised())))
+				if g.Name == "sessions" {
+					f.Steps = append(f.Steps, step("an administrator finds leaked ones with coord sessions ls, and ends each",
+						"coord", "sessions", "close", "ID", "--kill"))
+				}
+				found[key] = f
 			}
 		}
 	}

@@ -25,6 +25,7 @@ const (
 	HostName        Failure = "host_name"
 	Foreign         Failure = "foreign" // a proxy or another server has answered instead of a member
 	Limit           Failure = "limit"
+	AccountLimit    Failure = "account_limit"
 	Full            Failure = "full"    // a member has no memory or disk space for a new session
 	TooOld          Failure = "too_old" // the member's release is older than the support window
 	NeedsTLS        Failure = "needs_tls"
@@ -58,6 +59,8 @@ func (f Failure) Advice() string {
 		return "start the members that it waits for, or wait until it has loaded its data; its log has the details"
 	case Limit:
 		return "raise the limit that the error names, or run this command from another address"
+	case AccountLimit:
+		return "see the account's limits and use with coord whoami, or wait longer with --timeout"
 	case Full:
 		return "start the workers of a backlog, delete data, or give the members more memory or disk space; coord status shows what is full"
 	case TooOld:
@@ -98,8 +101,9 @@ func FailureOf(err error) Failure {
 	switch {
 	case errors.Is(err, &op.Error{Code: op.Unauthenticated}):
 		return Unauthenticated
-	case errors.Is(err, &op.Error{Code: op.Overloaded}), errors.Is(err, &op.Error{Code: op.RateLimited}),
-		errors.Is(err, &op.Error{Code: op.QuotaExceeded}):
+	case errors.Is(err, &op.Error{Code: op.RateLimited}):
+		return AccountLimit
+	case errors.Is(err, &op.Error{Code: op.Overloaded}), errors.Is(err, &op.Error{Code: op.QuotaExceeded}):
 		return Limit
 	case errors.Is(err, &op.Error{Code: op.NoSpace}):
 		return Full

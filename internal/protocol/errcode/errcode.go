@@ -261,9 +261,9 @@ var table = map[op.Code]Info{
 	},
 	op.RateLimited: {
 		Title: "Too many requests", Status: 429, Exit: 5, ZooKeeper: -127, Retry: Later,
-		HTTP:    "Wait for Retry-After, then send it again.",
-		Command: "wait a moment, then try again",
-		Go:      "Wait a moment, then try again.",
+		HTTP:    "Wait for Retry-After, then send it again. If the refusals last, coord whoami shows the account's limits and use.",
+		Command: "see the account's limits and use with coord whoami, or wait longer with --timeout",
+		Go:      "Try again later. If the refusals last, coord whoami shows the account's limits and use.",
 	},
 	op.Overloaded: {
 		Title: "This member has too much to do", Status: 503, Exit: 5, ZooKeeper: -127, Retry: Later,
