@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// The client's share has four rooms, and six of its responses stay unread.
+// The client's share has four rooms, and nine of its responses stay unread.
 func TestFrozenReadersStopNoWorker(t *testing.T) {
-	const frozen, txn = 6, `"op":"txn",` + readLarge
+	const frozen, txn = 9, `"op":"txn",` + readLarge
 	overHTTP := func(request string) func(*bubble) io.Closer {
 		return func(b *bubble) io.Closer { return b.send(request).conn }
 	}
@@ -52,6 +52,9 @@ func TestFrozenReadersStopNoWorker(t *testing.T) {
 
 				if got := b.send("POST /v1/queues/big/receive?wait=2s").body(); !strings.Contains(got, largeValue) {
 					b.Errorf("the healthy worker got %.200s, want an item", got)
+				}
+				if got := b.send("GET /v1/nodes/big").body(); !strings.Contains(got, largeValue) {
+					b.Errorf("the healthy reader got %.200s, want the value", got)
 				}
 			})
 		})

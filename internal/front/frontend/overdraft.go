@@ -19,6 +19,9 @@ func (f *Frontend) Overdraw(c Client, r *Room, n int) (taken int64, ok bool) {
 		return 0, true
 	}
 	covered := r != nil && r.Granted() && n <= 2*r.expected // escapes may double it
+	if covered && r.carry(cost) {
+		return 0, true
+	}
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -27,6 +30,24 @@ func (f *Frontend) Overdraw(c Client, r *Room, n int) (taken int64, ok bool) {
 		return 0, false
 	}
 	return cost, true
+}
+
+// carry counts a response as overdrawn until the room is released, unless that has happened. In its
+// client's share, the responses of overdue rooms would leave nothing for reads.
+func (r *Room) carry(cost int64) bool {
+	r.f.Rooms.mu.Lock()
+	defer r.f.Rooms.mu.Unlock()
+	if !r.released {
+		r.carried += cost
+		r.f.Answers.addOverdrawn(cost)
+	}
+	return !r.released
+}
+
+func (p *Pool) addOverdrawn(n int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.overdrawn += n
 }
 
 // OverdrawFor is TryTakeFor for the response to a write that was decided.
@@ -59,7 +80,7 @@ func (p *Pool) overdrawLocked(c Client, n int64, covered bool) bool {
 
 // repayLocked lowers the client's overdraft by up to n, and returns by how much.
 func (p *Pool) repayLocked(c Client, n int64) int64 {
-	if p.overdrawn == 0 {
+	if len(p.overdrafts) == 0 {
 		return 0
 	}
 

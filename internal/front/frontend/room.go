@@ -27,7 +27,8 @@ type Room struct {
 	bytes    int64         // in the pool; less for a huge response, which would never fit
 	over     chan struct{} // closed when it is granted, or released before that
 
-	// The pool's lock guards these.
+	// The pool's lock guards these. It comes before that of Answers.
+	carried                    int64 // see carry
 	granted, overdue, released bool
 	timer                      *time.Timer // calls leaveShare; nil until the room is granted
 }
@@ -155,5 +156,6 @@ func (r *Room) Release() {
 		close(r.over)
 	}
 	r.released = true
+	r.f.Answers.addOverdrawn(-r.carried)
 	p.wakeLocked()
 }
