@@ -58,7 +58,7 @@ func (g *Guard) missing(c *Caller, path string) string {
 	}
 
 	var reasons []string
-	if at, taken := g.takenByACL(c, has, path, node); taken != 0 {
+	if at, taken := g.takenByACL(c, has, path, node); taken != 0 && has&op.Read != 0 { // it shows that the node exists
 		reasons = append(reasons, fmt.Sprintf("the ACL of %s doesn't let %s %s", at, c.name(), acltext.Words(taken, "or")))
 	}
 	if lacks != 0 {
