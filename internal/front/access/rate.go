@@ -18,6 +18,7 @@ type rates struct {
 type bucket struct {
 	*rate.Limiter
 	failures *rate.Limiter // of releases; apart, so that they cost the account no writes
+	logins   *rate.Limiter // of ZooKeeper clients; apart, because they pass anyway
 
 	mu     sync.Mutex
 	since  time.Time
@@ -65,6 +66,12 @@ func (g *Guard) Throttle(c *Caller) error {
 func (g *Guard) FailsTooOften(c *Caller) bool {
 	b := g.bucket(c)
 	return b != nil && !b.failures.AllowN(g.cfg.Now(), 1)
+}
+
+// LogsInTooOften counts a new ZooKeeper session, and reports whether these alone exceed the rate.
+func (g *Guard) LogsInTooOften(c *Caller) bool {
+	b := g.bucket(c)
+	return b != nil && !b.logins.AllowN(g.cfg.Now(), 1)
 }
 
 // Charge counts the rest of a request with this many writes, after Throttle has counted the first. The caller's next writes are
@@ -120,7 +127,8 @@ func (r *rates) bucket(account string, limit int) *bucket {
 		if r.buckets == nil || len(r.buckets) > op.MaxAccounts { // then some belong to removed accounts
 			r.buckets = map[string]*bucket{}
 		}
-		b = &bucket{Limiter: rate.NewLimiter(rate.Limit(limit), limit), failures: rate.NewLimiter(rate.Limit(limit), limit)}
+		limiter := func() *rate.Limiter { return rate.NewLimiter(rate.Limit(limit), limit) }
+		b = &bucket{Limiter: limiter(), failures: limiter(), logins: limiter()}
 		r.buckets[account] = b
 	}
 	return b

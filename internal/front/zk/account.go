@@ -65,7 +65,7 @@ func (c *conn) joinAccount(who *access.Caller) bool {
 		return false
 	}
 
-	if isNew && c.s.Guard.Throttle(who) != nil {
+	if isNew && c.s.Guard.LogsInTooOften(who) {
 		c.pausedUntil = c.s.now() + pause
 		time.AfterFunc(pause, c.wake)
 	}
@@ -118,17 +118,39 @@ func (s *Server) forgetRefused(v *fsm.View) {
 	})
 }
 
-// awaitsByteRate reports whether a write has to wait. Its connection gets no response meanwhile, and
-// Curator gives up its locks if that lasts. So a holder's write waits only for a short time.
-func (c *conn) awaitsByteRate(q request, bytes int) bool {
-	if c.s.Guard.CheckBytes(c.who, bytes) == nil {
-		return false
-	}
+// awaitByteRate makes the reader wait before it takes a large write. In the inbox, waiting writes
+// would use up the account's memory for bodies, and so stop its holders too.
+//
+// The client gets no response meanwhile, and Curator gives up its locks if that lasts. So a holder's
+// write waits only for a short time.
+func (c *conn) awaitByteRate(bytes int) {
+	c.mu.Lock()
+	who := c.who
+	c.mu.Unlock()
 
+	due := c.s.now() + c.timeout/4
+	for c.s.Guard.CheckBytes(who, bytes) != nil && (c.s.now() < due || !c.mayHold()) {
+		if !c.pauseReader(overByteRate) {
+			return
+		}
+	}
+	c.s.Guard.ChargeBytes(who, bytes)
+}
+
+func (c *conn) mayHold() bool {
 	v := c.s.view()
-	if v == nil || c.s.now()-q.arrived < c.timeout/4 {
+	if v == nil {
 		return true
 	}
 	s, _ := v.Session(c.id)
-	return s.EphemeralCount() == 0
+	return s.EphemeralCount() > 0
+}
+
+// pauseReader waits for a moment, and reports whether the connection still takes frames.
+func (c *conn) pauseReader(limit *reason) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.retryLaterLocked(limit)
+	c.changed.Wait()
+	return c.state.Load() == open
 }

@@ -178,6 +178,17 @@ func TestNewSessionsCountForRate(t *testing.T) {
 		if sessions < 20 || sessions > 35 {
 			w.Errorf("a loop has opened %d sessions in 10 s at a rate of 2, want about 30", sessions)
 		}
+
+		writer := w.connect().asShop()
+		writer.call(jute.OK, jute.OpPing, nil)
+		for range 5 {
+			w.connect().asShop()
+		}
+		before := time.Now()
+		writer.call(jute.OK, jute.OpCreate, newNode("/shop", jute.Persistent))
+		if time.Since(before) > 100*time.Millisecond {
+			w.Error("a write has waited for the rate, want logins to leave it alone")
+		}
 	})
 }
 
@@ -195,8 +206,16 @@ func TestByteRateDisconnectsNoHolder(t *testing.T) {
 
 		other := w.connect().asShop()
 		other.call(jute.OK, jute.OpSetData, set("/shop", nil))
-		if reply, _, err := other.Call(jute.OpSetData, large); err == nil {
-			w.Errorf("a large write without a grant got code %d, want it to wait", reply.Code)
+		time.Sleep(time.Millisecond) // or each sweep would coincide with a try of the reader
+		result := make(chan error, 1)
+		go func() { _, _, err := other.Call(jute.OpSetData, large); result <- err }()
+		synctest.Wait()
+		if used := w.server.pools.Bodies.Usage().Used; used != 0 {
+			w.Errorf("the waiting write holds %d bytes that a holder may need, want none", used)
+		}
+
+		if <-result == nil {
+			w.Error("a large write without a grant got a response, want it to wait")
 		}
 		w.expectEnded(overByteRate, 1)
 	})

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/base/memory"
+	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/frontend"
 )
 
@@ -43,6 +44,15 @@ func (c *conn) receiveLarge() bool {
 		c.leave(frameTooLarge, "bytes", a.size, "limit", limit, "option", option)
 		return false
 	}
+	if a.size > access.LargeWrite {
+		if len(in.unread) < lengthBytes+headerBytes {
+			return false // the reader returns with the opcode
+		}
+		if classOf(opcodeOf(in.unread)) == anyWrite {
+			c.awaitByteRate(a.size)
+		}
+	}
+
 	frame := c.readLarge(&a)
 	if a.finisher {
 		c.s.finishers.Delete(a.counted.client)
