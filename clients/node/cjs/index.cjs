@@ -990,7 +990,7 @@ var Transport = class {
       error = new OutcomeUnknownError("outcome_unknown", detail, hint);
       temporary.add(error);
     }
-    const refusal = lastRound.find((e) => fromMember(e) && problems.get(e)?.outcome !== "unknown");
+    const refusal = lastRound.find((e) => e.code === "rate_limited");
     const unsent = error.code === "unreachable" && problems.get(error)?.outcome === "refused";
     throw refusal && unsent && temporary.has(error) ? refusal : error;
   }

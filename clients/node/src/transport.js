@@ -85,7 +85,7 @@ export class Transport {
     }
 
     // One member that is down doesn't explain why the others refuse.
-    const refusal = lastRound.find((e) => fromMember(e) && problems.get(e)?.outcome !== "unknown");
+    const refusal = lastRound.find((e) => e.code === "rate_limited");
     const unsent = error.code === "unreachable" && problems.get(error)?.outcome === "refused";
     throw refusal && unsent && temporary.has(error) ? refusal : error;
   }

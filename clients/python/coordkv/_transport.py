@@ -101,7 +101,7 @@ class Transport:
             raise OutcomeUnknownError("outcome_unknown", detail, hint)
 
         # One member that is down doesn't explain why the others refuse.
-        refusals = [each for each in last_round if each._from_member and each._outcome != "unknown"]
+        refusals = [each for each in last_round if each.code == "rate_limited"]
         unsent = error.code == "unreachable" and error._temporary and error._outcome == "refused"
         raise refusals[-1] if refusals and unsent else error
 
