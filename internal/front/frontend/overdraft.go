@@ -39,15 +39,23 @@ func (r *Room) carry(cost int64) bool {
 	defer r.f.Rooms.mu.Unlock()
 	if !r.released {
 		r.carried += cost
-		r.f.Answers.addOverdrawn(cost)
+		r.f.Answers.addCarried(r.client, cost)
 	}
 	return !r.released
 }
 
-func (p *Pool) addOverdrawn(n int64) {
+func (p *Pool) addCarried(c Client, n int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.carried == nil {
+		p.carried = map[Client]int64{}
+	}
+
 	p.overdrawn += n
+	p.carried[c] += n
+	if p.carried[c] == 0 {
+		delete(p.carried, c)
+	}
 }
 
 // OverdrawFor is TryTakeFor for the response to a write that was decided.

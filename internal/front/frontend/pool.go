@@ -52,7 +52,8 @@ type Pool struct {
 
 	// What clients hold beyond their shares; see overdraft.go. It isn't in used and held.
 	overdrafts map[Client]int64
-	overdrawn  int64
+	carried    map[Client]int64 // by their rooms
+	overdrawn  int64            // the sum of both
 
 	withheld int64 // the part of Total that only connections get
 	tight    bool  // because the member's memory is short
@@ -321,7 +322,7 @@ type Usage struct {
 	Full    int64 // refusals because of the use of others
 	Waits   int64 // times that a [Holder] or a [Room] had to wait
 
-	Holder     Client // that holds most
+	Holder     Client // that holds most; zero if Largest is 0
 	Share      int64  // of that client
 	NearlyFull bool   // that client has 80 % of its share, or all clients have 80 % of the pool
 
@@ -339,7 +340,12 @@ func (p *Pool) Usage() Usage {
 			u.Largest, u.Holder = held, c
 		}
 	}
-	u.Share = p.shareLocked(u.Largest)
+	for c, carried := range p.carried {
+		if has := p.held[c] + carried; has > u.Largest {
+			u.Largest, u.Holder = has, c
+		}
+	}
+	u.Share = p.shareLocked(p.held[u.Holder])
 	u.NearlyFull = 5*u.Largest >= 4*u.Share || 5*u.Used >= 4*u.Total
 	u.Load = float64(u.Used+u.Largest) / float64(max(1, u.Total-p.withheld))
 	if p.Max > 0 {

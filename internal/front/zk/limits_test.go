@@ -11,6 +11,7 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"unique"
 
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/protocol/condition"
@@ -258,4 +259,24 @@ func TestMultiThatFitsTheFrame(t *testing.T) {
 			w.admin(&op.SetLimits{Limits: op.Limits{DataBytes: 3 << 20}})
 		}
 	})
+}
+
+func TestNearlyFullNamesFrozenReader(t *testing.T) {
+	f := &frontend.Frontend{Answers: &frontend.Pool{Total: 1 << 20}, Rooms: &frontend.Pool{Total: 8 << 20}}
+	shop := unique.Make("user:shop")
+	var rooms []*frontend.Room
+	for i := range 4 {
+		rooms = append(rooms, f.Reserve(shop, 1<<18))
+		f.Overdraw(shop, rooms[i], 1<<18)
+	}
+	if err := nearlyFull(f.Answers); err == nil || !strings.Contains(err.Error(), "user:shop has 1048576") {
+		t.Errorf("nearlyFull() = %v, want the client with the unread responses", err)
+	}
+
+	for _, r := range rooms {
+		r.Release()
+	}
+	if u := f.Answers.Usage(); u.Used != 0 || u.Largest != 0 {
+		t.Errorf("Usage() = %+v after the releases, want nothing in use", u)
+	}
 }
