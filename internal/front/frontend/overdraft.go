@@ -39,23 +39,16 @@ func (r *Room) carry(cost int64) bool {
 	defer r.f.Rooms.mu.Unlock()
 	if !r.released {
 		r.carried += cost
-		r.f.Answers.addCarried(r.client, cost)
+		r.f.Answers.addCarried(cost)
 	}
 	return !r.released
 }
 
-func (p *Pool) addCarried(c Client, n int64) {
+func (p *Pool) addCarried(n int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.carried == nil {
-		p.carried = map[Client]int64{}
-	}
-
+	p.carried += n
 	p.overdrawn += n
-	p.carried[c] += n
-	if p.carried[c] == 0 {
-		delete(p.carried, c)
-	}
 }
 
 // OverdrawFor is TryTakeFor for the response to a write that was decided.

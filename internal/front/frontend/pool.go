@@ -52,8 +52,8 @@ type Pool struct {
 
 	// What clients hold beyond their shares; see overdraft.go. It isn't in used and held.
 	overdrafts map[Client]int64
-	carried    map[Client]int64 // by their rooms
-	overdrawn  int64            // the sum of both
+	carried    int64 // of responses that have a room; see Room.carry
+	overdrawn  int64 // the sum of overdrafts and carried
 
 	withheld int64 // the part of Total that only connections get
 	tight    bool  // because the member's memory is short
@@ -303,7 +303,7 @@ func (p *Pool) delay(c Client, now time.Time) (wait time.Duration) {
 	return wait
 }
 
-// inUse is Usage().Used without a visit to each client.
+// inUse is Usage().Used without what is overdrawn, and visits no client.
 func (p *Pool) inUse() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -340,14 +340,12 @@ func (p *Pool) Usage() Usage {
 			u.Largest, u.Holder = held, c
 		}
 	}
-	for c, carried := range p.carried {
-		if has := p.held[c] + carried; has > u.Largest {
-			u.Largest, u.Holder = has, c
-		}
-	}
-	u.Share = p.shareLocked(p.held[u.Holder])
-	u.NearlyFull = 5*u.Largest >= 4*u.Share || 5*u.Used >= 4*u.Total
-	u.Load = float64(u.Used+u.Largest) / float64(max(1, u.Total-p.withheld))
+	u.Share = p.shareLocked(u.Largest)
+
+	// What rooms carry takes nothing from any share, so it brings no client near a refusal.
+	shared := u.Used - p.carried
+	u.NearlyFull = 5*u.Largest >= 4*u.Share || 5*shared >= 4*u.Total
+	u.Load = float64(shared+u.Largest) / float64(max(1, u.Total-p.withheld))
 	if p.Max > 0 {
 		u.Load = max(u.Load, float64(u.Largest)/float64(p.Max))
 	}

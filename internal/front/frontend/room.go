@@ -156,6 +156,6 @@ func (r *Room) Release() {
 		close(r.over)
 	}
 	r.released = true
-	r.f.Answers.addCarried(r.client, -r.carried)
+	r.f.Answers.addCarried(-r.carried)
 	p.wakeLocked()
 }

@@ -45,7 +45,7 @@ func established(v *fsm.View, id op.SessionID) bool {
 	return s.Account != "" || s.EphemeralCount() > 0
 }
 
-// joinAccount counts the connection for the account of who, and reports whether that had room.
+// joinAccount counts the connection for the account of who, and reports whether the account had room.
 func (c *conn) joinAccount(who *access.Caller) bool {
 	v := c.s.view()
 	isNew := v != nil && !established(v, c.id)

@@ -261,7 +261,7 @@ func TestMultiThatFitsTheFrame(t *testing.T) {
 	})
 }
 
-func TestNearlyFullNamesFrozenReader(t *testing.T) {
+func TestReservedResponsesRaiseNoWarning(t *testing.T) {
 	f := &frontend.Frontend{Answers: &frontend.Pool{Total: 1 << 20}, Rooms: &frontend.Pool{Total: 8 << 20}}
 	shop := unique.Make("user:shop")
 	var rooms []*frontend.Room
@@ -269,8 +269,8 @@ func TestNearlyFullNamesFrozenReader(t *testing.T) {
 		rooms = append(rooms, f.Reserve(shop, 1<<18))
 		f.Overdraw(shop, rooms[i], 1<<18)
 	}
-	if err := nearlyFull(f.Answers); err == nil || !strings.Contains(err.Error(), "user:shop has 1048576") {
-		t.Errorf("nearlyFull() = %v, want the client with the unread responses", err)
+	if err, used := nearlyFull(f.Answers), f.Answers.Usage().Used; err != nil || used != 1<<20 {
+		t.Errorf("nearlyFull() = %v with %d bytes in use, want nil with all four responses", err, used)
 	}
 
 	for _, r := range rooms {
