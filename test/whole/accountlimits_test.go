@@ -172,6 +172,29 @@ func TestByteRatePacesPipeline(t *testing.T) {
 	})
 }
 
+// A write behind a refused number can't take effect, so it must leave the byte rate to the retry.
+func TestByteRateServesRefusedWriteFirst(t *testing.T) {
+	inTeam(t, func(x *team) {
+		x.limit("byte_rate=25000")
+		s := x.socket()
+		write := func(seq int) error {
+			return tell(s, message{"op": "set", "path": "/shop", "data": largeValue, "seq": seq})
+		}
+
+		x.must("the first write", write(1))
+		for _, seq := range []int{2, 3} {
+			if err := write(seq); !strings.Contains(fmt.Sprint(err), "--byte-rate") {
+				t.Errorf("write %d wasn't refused by the byte rate", seq)
+			}
+			x.wait(2 * time.Second) // the bucket is empty again
+		}
+
+		x.must("the retry", write(2))
+		x.wait(2 * time.Second)
+		x.must("the write behind it", write(3))
+	})
+}
+
 func TestHoldersAboveLimitsSurviveRestart(t *testing.T) {
 	inTeam(t, func(x *team) {
 		var unlocks []step
