@@ -1,6 +1,6 @@
 package planted
 
-// Bugs in what a team and its administrator are told about rights.
+// Bugs in the messages about rights.
 func init() {
 	bugs = append(bugs, []bug{
 		{"rights-denial-reveals-rule", "a denial shows that another team has a rule", []edit{

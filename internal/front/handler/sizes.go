@@ -90,7 +90,7 @@ func exceeds(e *op.Error, l limit) string {
 }
 
 // NameLimit returns res, the result of o. If its error is about a limit and has no text, it returns a copy that names the limit.
-// Likewise, it names an ACL that has denied o.
+// If an ACL has denied o, the copy names that ACL.
 func NameLimit(b frontend.Backend, who *access.Caller, o op.Op, res *op.Result) *op.Result {
 	res = nameACL(o, res)
 	if res.Err == nil || res.Err.Detail != "" || (res.Err.Limit == 0 && res.Err.Code != op.BadPath && res.Err.Code != op.WindowFull) {

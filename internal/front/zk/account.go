@@ -19,7 +19,7 @@ import (
 //     and the others note it too.
 //  3. While the account has no room, a member closes each handshake for a noted session without a
 //     response or a write. The session expires, but its client isn't told, and so opens no other.
-//  4. Once there is room, the client resumes its session, or is told of the expiry and opens a new one.
+//  4. Once there is room, the client resumes its session. If that has expired, it opens a new one.
 //
 // Only a session that the account doesn't have yet, and that holds nothing, is ever refused.
 
