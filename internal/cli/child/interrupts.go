@@ -38,6 +38,9 @@ type interruption struct {
 
 // look records what the program's group has received since the last call.
 func (s *supervisor) look() {
+	// The ignored signals are read first. Otherwise a signal could come between the two reads, and
+	// the next look would judge it by what its own handler ignores.
+	ignored, alive := signalMask(s.pid, "SigIgn")
 	pending, shown := signalMask(s.witness, "ShdPnd")
 	if !shown { // as under gVisor
 		s.endWitness()
@@ -50,7 +53,7 @@ func (s *supervisor) look() {
 	}
 	s.witnessed = pending
 
-	if ignored, alive := signalMask(s.pid, "SigIgn"); alive && !s.exited {
+	if alive && !s.exited {
 		s.ignored = ignored
 	}
 }

@@ -102,3 +102,32 @@ echo ready; while :; do sleep 0.01; done`)
 		}
 	}
 }
+
+// The supervisor reads the program's signals in two steps, and an interrupt can come between them.
+// Each order makes it read again, so a stream of orders makes that likely.
+func TestInterruptWhileSupervisorLooks(t *testing.T) {
+	testenv.NeedPrograms(t, "setsid")
+	for round := range 30 {
+		p := run(t, child.Command{Grace: patient}, `trap 'trap "" INT; sleep 0.01; exit 0' INT
+trap 'go=1' CONT
+setsid -f sh -c 'echo $$; exec sleep 1000 >&-'
+until [ "$go" ]; do sleep 0.01; done
+sleep 0.01; kill -INT 0; sleep 1000`)
+		daemon := p.pid()
+		p.Signal(syscall.SIGCONT)
+
+		for running := true; running; {
+			select {
+			case <-p.Done():
+				running = false
+			default:
+				p.SetDeadline(time.Time{})
+			}
+		}
+
+		if testenv.Alive(daemon) {
+			syscall.Kill(daemon, syscall.SIGKILL)
+			t.Fatalf("round %d: the daemon has survived the interrupt", round)
+		}
+	}
+}
