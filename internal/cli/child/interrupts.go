@@ -72,10 +72,8 @@ func (s *supervisor) receive(sig syscall.Signal) {
 		return
 	}
 
-	// A SIGTERM from within the group may be a script's cleanup by "kill 0".
-	own := sig == syscall.SIGTERM && !s.forwarded.has(sig)
 	s.received.add(sig)
-	if !own && !s.ignored.has(sig) {
+	if !s.ignored.has(sig) {
 		s.heeded.add(sig)
 	}
 }
@@ -129,7 +127,10 @@ func (s *supervisor) wasTyped(sig syscall.Signal) bool {
 
 // endedBy reports whether this interrupt may have cut the program short. It must have exited.
 func (s *supervisor) endedBy(sig syscall.Signal) bool {
-	return s.heeded.has(sig) || (s.received.has(sig) && s.status != 0)
+	// A SIGTERM from within the group may be a script's cleanup by "kill 0". That is decided only
+	// now: when a whole service is stopped, the group gets the signal before it is forwarded.
+	own := sig == syscall.SIGTERM && !s.forwarded.has(sig)
+	return (s.heeded.has(sig) && !own) || (s.received.has(sig) && s.status != 0)
 }
 
 // interrupted reports whether the program didn't come to a normal end. SIGPIPE only says that

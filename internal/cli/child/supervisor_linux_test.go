@@ -75,6 +75,7 @@ func TestDaemonsAndInterrupts(t *testing.T) {
 		{"cleanup by kill 0", "trap 'exit 0' TERM; kill 0; sleep 1000", 0, true},
 		{"own time limit", "trap 'exit 1' TERM; kill 0; sleep 1000", 0, false},
 		{"caught SIGTERM", "trap 'exit 0' TERM", syscall.SIGTERM, false},
+		{"SIGTERM for the group, then forwarded", `trap 'trap "" TERM' TERM; kill 0`, syscall.SIGTERM, false},
 		{"caught SIGQUIT", "trap 'exit 0' QUIT", syscall.SIGQUIT, false},
 		{"ignored SIGHUP", "trap '' HUP", syscall.SIGHUP, true},
 		{"SIGUSR2", "trap 'exit 0' USR2", syscall.SIGUSR2, true},
