@@ -4,6 +4,7 @@ package child
 
 import (
 	"os"
+	"os/signal"
 	"slices"
 	"syscall"
 )
@@ -34,6 +35,22 @@ type interruption struct {
 	forwarded signalSet // by the supervisor
 	received  signalSet // in any way
 	heeded    signalSet // received while the program didn't ignore it
+
+	// direct holds an interrupt of the supervisor itself, which means that a whole service is being
+	// stopped. Its processes are signalled in turn, so the program may ignore the signal, or exit,
+	// before the witness has it or the caller forwards it. Waiting for the caller instead would
+	// delay healthy scripts, and swallow a Ctrl-C in that time.
+	direct chan os.Signal
+}
+
+// recordDirect begins to record the interrupts of the supervisor itself.
+func (s *supervisor) recordDirect() {
+	s.direct = make(chan os.Signal, 1)
+	for _, sig := range interrupts {
+		if sig != s.reload && !signal.Ignored(sig) { // the program must inherit what is ignored
+			signal.Notify(s.direct, sig)
+		}
+	}
 }
 
 // look records what the program's group has received since the last call.
@@ -128,8 +145,9 @@ func (s *supervisor) wasTyped(sig syscall.Signal) bool {
 // endedBy reports whether this interrupt may have cut the program short. It must have exited.
 func (s *supervisor) endedBy(sig syscall.Signal) bool {
 	// A SIGTERM from within the group may be a script's cleanup by "kill 0". That is decided only
-	// now: when a whole service is stopped, the group gets the signal before it is forwarded.
-	own := sig == syscall.SIGTERM && !s.forwarded.has(sig)
+	// now, because the group may get the signal before it is forwarded. A caller in the same group
+	// has got it in any case.
+	own := sig == syscall.SIGTERM && !s.forwarded.has(sig) && !s.together
 	return (s.heeded.has(sig) && !own) || (s.received.has(sig) && s.status != 0)
 }
 
@@ -137,7 +155,8 @@ func (s *supervisor) endedBy(sig syscall.Signal) bool {
 // nobody reads its output any more.
 func (s *supervisor) interrupted() bool {
 	killed := s.status.Signaled() && s.status.Signal() != syscall.SIGPIPE
-	return killed || slices.Contains(cutOff, s.status.ExitStatus()) || slices.ContainsFunc(interrupts, s.endedBy)
+	signalled := len(s.direct) > 0 || slices.ContainsFunc(interrupts, s.endedBy)
+	return killed || signalled || slices.Contains(cutOff, s.status.ExitStatus())
 }
 
 // gotCtrlC reports whether the program's group got a SIGINT that neither the caller nor timeout(1)

@@ -124,6 +124,7 @@ func supervise(control *os.File) {
 
 	s := &supervisor{grace: p.Grace, until: p.Until, reserve: p.Reserve, reload: p.Reload, out: out, together: p.Together}
 	s.innerAsks = make(chan os.Signal, 1)
+	s.recordDirect()
 	defer s.endWitness()
 	r := s.start(&p)
 	out.Encode(&r)
@@ -335,6 +336,7 @@ func (s *supervisor) childChanged(c childState) {
 			s.receive(syscall.SIGINT)
 		}
 		s.endWitness()
+		signal.Stop(s.direct) // it first delivers a signal that is on its way through the runtime
 
 		s.exited, s.status = true, c.status
 		s.end(byItself, clock()+s.grace)

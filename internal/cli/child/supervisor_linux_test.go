@@ -76,6 +76,8 @@ func TestDaemonsAndInterrupts(t *testing.T) {
 		{"own time limit", "trap 'exit 1' TERM; kill 0; sleep 1000", 0, false},
 		{"caught SIGTERM", "trap 'exit 0' TERM", syscall.SIGTERM, false},
 		{"SIGTERM for the group, then forwarded", `trap 'trap "" TERM' TERM; kill 0`, syscall.SIGTERM, false},
+		{"stopped service, handler that ignores", `trap 'trap "" TERM' TERM; kill $PPID $$`, syscall.SIGTERM, false},
+		{"stopped service, exit before the forward", "trap 'exit 0' TERM; kill $PPID $$", 0, false},
 		{"caught SIGQUIT", "trap 'exit 0' QUIT", syscall.SIGQUIT, false},
 		{"ignored SIGHUP", "trap '' HUP", syscall.SIGHUP, true},
 		{"SIGUSR2", "trap 'exit 0' USR2", syscall.SIGUSR2, true},
@@ -131,4 +133,18 @@ sleep 0.01; kill -INT 0; sleep 1000`)
 			t.Fatalf("round %d: the daemon has survived the interrupt", round)
 		}
 	}
+}
+
+func TestReloadOfWholeServiceSparesDaemon(t *testing.T) {
+	testenv.NeedPrograms(t, "setsid")
+	p := run(t, child.Command{Grace: patient, Reload: syscall.SIGHUP}, `
+setsid -f sh -c 'echo $$; exec sleep 1000 >&-' | cat
+kill -HUP $PPID`)
+	daemon := p.pid()
+
+	p.Wait()
+	if !testenv.Alive(daemon) {
+		t.Fatal("the signal of a reload has counted as an interrupt")
+	}
+	syscall.Kill(daemon, syscall.SIGKILL)
 }

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 // openTerminal returns both ends of a new pseudo-terminal.
@@ -75,4 +77,48 @@ func TestTerminal(t *testing.T) {
 			t.Errorf("pipeline %t: it ended with %d", pipeline, code)
 		}
 	}
+}
+
+// A shell's "kill %1" signals a whole pipeline, whose program may exit before the caller forwards
+// the signal. Here the caller is suspended for that time.
+func TestInterruptOfPipeline(t *testing.T) {
+	testenv.NeedPrograms(t, "setsid")
+	_, terminal := openTerminal(t)
+
+	// The first sleep keeps the group from being orphaned, which would continue the caller.
+	caller := exec.Command(os.Args[0])
+	caller.Env = append(os.Environ(), `CHILD_OF_TEST=trap '' TERM; sleep 1000 & echo $! $PPID
+trap 'exit 0' TERM
+setsid -f sh -c 'echo $$; exec sleep 1000 >&-'
+while :; do sleep 0.01; done`)
+	caller.Stdin, caller.SysProcAttr = terminal, &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	out, err := caller.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := caller.Start(); err != nil {
+		t.Fatal(err)
+	}
+
+	var sleep, supervisor, daemon int
+	if _, err := fmt.Fscan(out, &sleep, &supervisor, &daemon); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "the supervisor has left the group", func() bool {
+		group, _ := syscall.Getpgid(supervisor)
+		return group == supervisor
+	})
+
+	pid := caller.Process.Pid
+	syscall.Kill(pid, syscall.SIGSTOP)
+	waitFor(t, "the caller is suspended", func() bool { return testenv.ProcessState(pid) == "T" })
+	syscall.Kill(-pid, syscall.SIGTERM)
+	waitFor(t, "the daemon or the sleep has ended", func() bool { return !testenv.Alive(daemon) || !testenv.Alive(sleep) })
+	if testenv.Alive(daemon) {
+		syscall.Kill(daemon, syscall.SIGKILL)
+		t.Error("the daemon has survived the interrupt")
+	}
+
+	syscall.Kill(-pid, syscall.SIGKILL)
+	caller.Wait()
 }
