@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"sync/atomic"
 	"syscall"
 )
 
@@ -28,13 +29,16 @@ type interruption struct {
 	// handlers begin by ignoring that signal.
 	ignored signalSet
 
+	// ignoredAtEnd is a signalSet that reap reads while the program is still a zombie.
+	ignoredAtEnd atomic.Uint64
+
 	witness   int  // process id, or 0; see startWitness
 	isTimeout bool // the program is timeout(1), which sends its signal to its whole group
 
 	witnessed signalSet // pending in the witness at the last look
 	forwarded signalSet // by the supervisor
 	received  signalSet // in any way
-	heeded    signalSet // received while the program didn't ignore it
+	heeded    signalSet // received while the program may not have ignored it
 
 	// direct holds an interrupt of the supervisor itself, which means that a whole service is being
 	// stopped. Its processes are signalled in turn, so the program may ignore the signal, or exit,
@@ -89,10 +93,20 @@ func (s *supervisor) receive(sig syscall.Signal) {
 		return
 	}
 
+	// The signal came at some time since the last look, and a script may have left its critical
+	// section before that. So it must have been ignored both then and now.
 	s.received.add(sig)
-	if !s.ignored.has(sig) {
+	if sig != s.reload && !(s.ignored & s.ignoredNow()).has(sig) {
 		s.heeded.add(sig)
 	}
+}
+
+// ignoredNow returns the signals that the program ignores, or has ignored at its end.
+func (s *supervisor) ignoredNow() signalSet {
+	if ignored, alive := signalMask(s.pid, "SigIgn"); alive {
+		return ignored
+	}
+	return signalSet(s.ignoredAtEnd.Load())
 }
 
 // isInteractiveShell reports whether the program has taken over job control. Inheriting that its

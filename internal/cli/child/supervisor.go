@@ -139,7 +139,7 @@ func supervise(control *os.File) {
 			orders <- o
 		}
 	}()
-	go reap(children)
+	go s.reap(children)
 	s.run(orders, children)
 	out.Encode(report{Pid: s.pid, Status: s.status, Why: s.why, CtrlC: s.gotCtrlC()})
 }
@@ -216,12 +216,20 @@ type childState struct {
 }
 
 // reap reaps the program and its orphans until there are no children.
-func reap(states chan<- childState) {
+func (s *supervisor) reap(states chan<- childState) {
 	defer close(states)
 	for {
+		options := syscall.WUNTRACED
+		if awaitChild() {
+			options |= syscall.WNOHANG // endWitness may reap that child first
+		}
+		if ignored, alive := signalMask(s.pid, "SigIgn"); alive {
+			s.ignoredAtEnd.Store(uint64(ignored))
+		}
+
 		var status syscall.WaitStatus
-		pid, err := syscall.Wait4(-1, &status, syscall.WUNTRACED, nil)
-		if err == syscall.EINTR {
+		pid, err := syscall.Wait4(-1, &status, options, nil)
+		if err == syscall.EINTR || (err == nil && pid == 0) {
 			continue
 		}
 		if err != nil {

@@ -22,6 +22,17 @@ const keepsOrphans = true
 // adoptOrphans makes the supervisor the parent of orphans, instead of process 1.
 func adoptOrphans() { unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }
 
+// awaitChild waits until a child has ended or is suspended, and reports whether it could. It reaps
+// nothing, so /proc still shows that child.
+func awaitChild() bool {
+	for {
+		err := unix.Waitid(unix.P_ALL, 0, new(unix.Siginfo), unix.WEXITED|unix.WSTOPPED|unix.WNOWAIT, nil)
+		if err != unix.EINTR {
+			return err == nil
+		}
+	}
+}
+
 // askOuterCommand asks for the terminal, if this process is in the group of another command's
 // program.
 func askOuterCommand() {

@@ -135,16 +135,34 @@ sleep 0.01; kill -INT 0; sleep 1000`)
 	}
 }
 
-func TestReloadOfWholeServiceSparesDaemon(t *testing.T) {
+// An interrupt spares the daemon only if the program still ignores it, or takes it for a reload.
+func TestHarmlessInterrupts(t *testing.T) {
 	testenv.NeedPrograms(t, "setsid")
-	p := run(t, child.Command{Grace: patient, Reload: syscall.SIGHUP}, `
-setsid -f sh -c 'echo $$; exec sleep 1000 >&-' | cat
-kill -HUP $PPID`)
-	daemon := p.pid()
+	for _, test := range []struct {
+		name, script string
+		survives     bool
+	}{
+		{"ignored to the end", "kill -INT 0", true},
+		{"after a critical section", "trap 'exit 0' INT; kill -INT 0; sleep 1000", false},
+		{"reload of the whole service", "kill -HUP $PPID 0", true},
+		{"failure after a reload of the group", "kill -HUP 0; exit 1", false},
+	} {
+		p := run(t, child.Command{Grace: patient, Reload: syscall.SIGHUP}, `
+trap '' INT; trap : HUP; trap 'go=1' CONT
+setsid -f sh -c 'echo $$; exec sleep 1000 >&-'
+until [ "$go" ]; do sleep 0.01; done
+`+test.script)
+		daemon := p.pid()
+		p.SetDeadline(time.Time{}) // after each order, the supervisor reads what is ignored
+		p.Signal(syscall.SIGCONT)
 
-	p.Wait()
-	if !testenv.Alive(daemon) {
-		t.Fatal("the signal of a reload has counted as an interrupt")
+		p.Wait()
+		alive := testenv.Alive(daemon)
+		if alive != test.survives {
+			t.Errorf("%s: the daemon is alive: %t", test.name, alive)
+		}
+		if alive {
+			syscall.Kill(daemon, syscall.SIGKILL)
+		}
 	}
-	syscall.Kill(daemon, syscall.SIGKILL)
 }

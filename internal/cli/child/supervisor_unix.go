@@ -16,6 +16,8 @@ const keepsOrphans = false
 
 func adoptOrphans() {}
 
+func awaitChild() bool { return false }
+
 func startWitness(int) int { return 0 }
 
 func askOuterCommand() {}
