@@ -979,7 +979,8 @@ var Transport = class {
       inDoubt ||= problems.get(error)?.outcome === "unknown";
       const rounds = attempts / this.settings.endpoints.length;
       const pause = rounds % 1 ? 0 : Math.min(50 * rounds, 500) * (1 + Math.random());
-      if (!temporary.has(error) || now() + pause >= end || inDoubt && !repeatable) break;
+      const needed = pause + (atLimit(error) ? now() - sent + 100 : 0);
+      if (!temporary.has(error) || now() + needed >= end || inDoubt && !repeatable) break;
       await scope.sleep(pause);
     }
     const keyless = ["session_expired", "window_full"].includes(error.code);

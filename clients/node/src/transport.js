@@ -69,7 +69,10 @@ export class Transport {
       inDoubt ||= problems.get(error)?.outcome === "unknown";
       const rounds = attempts / this.settings.endpoints.length;
       const pause = rounds % 1 ? 0 : Math.min(50 * rounds, 500) * (1 + Math.random());
-      if (!temporary.has(error) || now() + pause >= end || (inDoubt && !repeatable)) break;
+
+      // A large write is refused late. Cutting off the next refusal would leave it in doubt.
+      const needed = pause + (atLimit(error) ? now() - sent + 100 : 0);
+      if (!temporary.has(error) || now() + needed >= end || (inDoubt && !repeatable)) break;
       await scope.sleep(pause);
     }
 

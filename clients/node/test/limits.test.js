@@ -38,6 +38,18 @@ test("a refusal wins over a failed connect of its round", async () => {
   }
 });
 
+test("a late refusal is reported, whatever time is left for the last attempt", async () => {
+  for (let timeoutMs = 1000; timeoutMs < 2000; timeoutMs += 50) {
+    const respond = (route, _, silence) => {
+      if (!route.startsWith("PUT /v1/nodes")) return null;
+      return silence < 250 ? SILENCE : sleep(250).then(() => LIMIT);
+    };
+    const { client } = fake(respond, { timeoutMs });
+    await rejects(client.set("/a", ""), { code: "rate_limited" });
+    await client.close();
+  }
+});
+
 test("a waiter's last attempt doesn't hide the refusal of its lease", async (t) => {
   t.mock.method(Math, "random", () => 0);
   const { client } = fake((_, { host }) => (host === "one" ? down() : LIMIT));

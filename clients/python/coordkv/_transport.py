@@ -87,7 +87,10 @@ class Transport:
             in_doubt = in_doubt or error._outcome == "unknown"
             rounds, rest = divmod(attempts, len(self._pools))
             pause = 0 if rest else min(0.1 * rounds, 1) * random.uniform(0.5, 1)
-            if not error._temporary or now + pause >= end or (in_doubt and not repeatable):
+
+            # A large write is refused late. Cutting off the next refusal would leave it in doubt.
+            needed = pause + (now - sent + 0.1 if error._at_limit else 0)
+            if not error._temporary or now + needed >= end or (in_doubt and not repeatable):
                 break
             scope.cancelled.wait(pause)
 

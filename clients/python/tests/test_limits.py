@@ -6,6 +6,7 @@ from unittest import mock
 import coordkv
 from coordkv import aio
 from coordkv._errors import unreachable
+from coordkv._transport import Request
 
 from .fake import FakeCluster
 
@@ -50,6 +51,21 @@ class LimitsTest(FakeCluster):
             pauses = [0, 1000] if code == "unreachable" else [1000]  # the long one ends the call
             with mock.patch("random.uniform", side_effect=pauses):
                 self.assertRaisesRegex(coordkv.CoordError, f"^{code}", self.client.set, "/a", "")
+
+    def test_late_refusal_is_reported_whatever_time_is_left_for_the_last_attempt(self):
+        transport, refused, now = self.client._where()[0], self.refusal(limit=1), 0
+
+        def refuse_late(scope, request, patience):
+            nonlocal now
+            now += min(patience, 0.25)
+            raise refused if patience >= 0.25 else unreachable("timed out", sent=True)
+
+        write = Request("PUT", "/v1/nodes/a", headers={"idempotency-key": "k"}, writes=True)
+        with mock.patch("time.monotonic", lambda: now):
+            with mock.patch.object(transport, "send", refuse_late):
+                for step in range(20):
+                    with self.assertRaisesRegex(coordkv.CoordError, "^rate_limited"):
+                        transport.call(mock.Mock(), write, now + 1 + step / 20)
 
     def leases_for_a_lock(self):
         self.failures["/v1/locks"] = itertools.repeat(self.refusal(limit=1), 2)
