@@ -200,7 +200,8 @@ func signalMask(pid int, name string) (set signalSet, known bool) {
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	_, rest, _ := strings.Cut(string(status), "\n"+name+":")
 	_, err := fmt.Sscanf(rest, "%x", &set)
-	return set, err == nil
+	reaped := strings.Contains(string(status), "\nThreads:\t0\n") // for a moment, it shows empty sets
+	return set, err == nil && !reaped
 }
 
 // SetDeadline replaces the deadline of the Command.
