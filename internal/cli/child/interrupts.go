@@ -148,12 +148,21 @@ func (s *supervisor) wasTyped(sig syscall.Signal) bool {
 		return s.witness == 0
 	}
 
-	// A pending signal stays, so only a new witness can show the next one.
-	if group, _ := syscall.Getpgid(s.witness); group > 0 {
-		s.endWitness()
-		s.witness = startWitness(group)
-	}
+	s.replaceWitness()
 	return true
+}
+
+// replaceWitness is needed because a pending signal stays, and would hide the next one of its kind.
+func (s *supervisor) replaceWitness() {
+	group, err := syscall.Getpgid(s.witness)
+	if err != nil {
+		return
+	}
+
+	next := startWitness(group) // first, so that no signal of another kind is missed
+	s.look()
+	s.endWitness()
+	s.witness = next
 }
 
 // endedBy reports whether this interrupt may have cut the program short. It must have exited.

@@ -258,6 +258,12 @@ func (s *supervisor) run(orders <-chan order, children <-chan childState) {
 			s.suspended(syscall.SIGTTIN)
 		}
 
+		// The program may heed the next interrupt. In the caller's group, wasTyped needs the
+		// pending signal, and then does this.
+		if unheeded := s.received &^ s.heeded; s.witnessed&unheeded != 0 && !s.together {
+			s.replaceWitness()
+		}
+
 		wait := clockInterval
 		now := clock()
 		if !s.ends && s.until > 0 {

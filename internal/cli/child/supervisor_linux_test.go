@@ -166,3 +166,28 @@ until [ "$go" ]; do sleep 0.01; done
 		}
 	}
 }
+
+// The first Ctrl-C stays pending in the witness, where it would hide the second.
+func TestInterruptAfterIgnoredOne(t *testing.T) {
+	testenv.NeedPrograms(t, "setsid")
+	p := run(t, child.Command{Grace: patient}, `trap '' INT; trap 'go=1' CONT
+await() { until [ "$go" ]; do sleep 0.01; done; go=; }
+setsid -f sh -c 'echo $$; exec sleep 1000 >&-'
+await; kill -INT 0; echo ignored
+await; trap 'exit 0' INT; kill -INT 0; sleep 1000`)
+	daemon := p.pid()
+
+	proceed := func() {
+		p.SetDeadline(time.Time{}) // after each order, the supervisor reads the signals
+		p.Signal(syscall.SIGCONT)
+	}
+	proceed()
+	p.line()
+	proceed()
+
+	p.Wait()
+	if testenv.Alive(daemon) {
+		syscall.Kill(daemon, syscall.SIGKILL)
+		t.Error("the daemon has survived the second interrupt")
+	}
+}
