@@ -259,7 +259,7 @@ func (s *supervisor) run(orders <-chan order, children <-chan childState) {
 		}
 
 		// The program may heed the next interrupt. In the caller's group, wasTyped needs the
-		// pending signal, and then does this.
+		// pending signal, and replaces the witness itself.
 		if unheeded := s.received &^ s.heeded; s.witnessed&unheeded != 0 && !s.together {
 			s.replaceWitness()
 		}
