@@ -54,6 +54,27 @@ func (s *nodeStore) Get(path string) (*node, bool) {
 	return s.unpack(path, value), true
 }
 
+// prefetchFrom is the size from which a table no longer fits into the processor's caches.
+const prefetchFrom = 1 << 15
+
+// prefetch loads the nodes that the requests set into the processor's cache. One by one, waiting for
+// the memory would be 40 % of a set in a large tree, and so of the replay of a log.
+func (s *nodeStore) prefetch(requests []*op.Request) {
+	if len(requests) < 2 || s.table.Len() < prefetchFrom {
+		return
+	}
+
+	paths := make([]string, 0, tree.Together)
+	for _, r := range requests {
+		if set, ok := r.Op.(*op.Set); ok {
+			paths = append(paths, set.Path)
+		}
+	}
+	if len(paths) > 1 {
+		s.table.GetAll(make([]*node, 0, tree.Together), paths)
+	}
+}
+
 // has reports whether there is a node at a valid path with this parent. With packed nodes, only the parent's names have to be
 // searched, and a create reads them anyway. A search of the large table would wait for the memory twice more.
 func (s *nodeStore) has(path string, parent *node) bool {

@@ -319,3 +319,31 @@ func TestLoadingPackedLeavesAllocatesLittle(t *testing.T) {
 		t.Errorf("restore of %d leaves has %v allocations, want less than one for each", nodes, got)
 	}
 }
+
+// The look-up ahead of a batch sees paths that no check has passed, and nodes that the batch changes.
+func TestSetsInPrefetchedTable(t *testing.T) {
+	m, paths := populate(t, prefetchFrom)
+	b := &op.Batch{Requests: []*op.Request{{Op: &op.Delete{Path: paths[0], If: op.Always}}}}
+	want := []op.Code{0}
+	set := func(path string, code op.Code) {
+		b.Requests = append(b.Requests, &op.Request{Op: &op.Set{Path: path, If: op.Always}})
+		want = append(want, code)
+	}
+
+	set(paths[0], op.NoNode)
+	set("", op.BadPath)
+	for _, path := range paths[1:2000] {
+		set(path, 0)
+		set(path+"-missing", op.NoNode)
+	}
+
+	for i, res := range m.Apply(b).Results {
+		var got op.Code
+		if res.Err != nil {
+			got = res.Err.Code
+		}
+		if got != want[i] {
+			t.Fatalf("%+v: got %v, want %v", b.Requests[i].Op, got, want[i])
+		}
+	}
+}

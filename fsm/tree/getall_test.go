@@ -23,3 +23,14 @@ func TestGetAll(t *testing.T) {
 		}
 	}
 }
+
+func TestGetAllOfMissingKeys(t *testing.T) {
+	m := NewMap[int, int](new(Epoch))
+	for k := 1; k < 10_000; k++ {
+		want := []entry[int, int]{{}, {k - 1, k - 1}, {}}
+		if got := asTable(m).GetAll(nil, []int{k, k - 1, -k}); !slices.Equal(got, want) {
+			t.Fatalf("GetAll returned %v, want %v", got, want)
+		}
+		m.Set(k, k)
+	}
+}

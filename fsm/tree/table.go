@@ -73,8 +73,9 @@ func get[K comparable, E Keyed[K]](t *table[K, E], k K) (x E, ok bool) {
 // Together is the number of keys that GetAll takes.
 const Together = 16
 
-// GetAll appends the entries with the keys, which must exist. In a large table it is faster than Get: each step is a loop without
-// branches, so that the processor waits for the memory of all keys at the same time.
+// GetAll appends the entries with the keys, and the zero value for a missing one. In a large table
+// it is faster than Get: each step is a short loop, so that the processor waits for the memory of
+// all keys at the same time.
 func (t *Table[K, E]) GetAll(to []E, keys []K) []E { return getAll(t.content(), to, keys) }
 
 func getAll[K comparable, E Keyed[K]](t *table[K, E], to []E, keys []K) []E {
@@ -82,8 +83,13 @@ func getAll[K comparable, E Keyed[K]](t *table[K, E], to []E, keys []K) []E {
 		hashes  [Together]uint64
 		firsts  [Together]*bucket[K, E]
 		buckets [Together]bucket[K, E]
+		tagged  [Together]bool
 		got     [Together]K
 	)
+	if t.n == 0 {
+		return append(to, make([]E, len(keys))...)
+	}
+
 	for i, k := range keys {
 		hashes[i] = t.hash(k)
 	}
@@ -91,17 +97,22 @@ func getAll[K comparable, E Keyed[K]](t *table[K, E], to []E, keys []K) []E {
 		firsts[i] = t.bucket(t.index(hashes[i]))
 	}
 	for i := range keys {
-		buckets[i] = *firsts[i]
+		if firsts[i] != nil {
+			buckets[i] = *firsts[i]
+		}
 	}
 	for i := range keys {
-		to = append(to, firstWith(&buckets[i], tag(hashes[i])))
+		x, ok := firstWith(&buckets[i], tag(hashes[i]))
+		to, tagged[i] = append(to, x), ok
 	}
 	found := to[len(to)-len(keys):]
 	for i, x := range found {
-		got[i] = x.Key()
+		if tagged[i] {
+			got[i] = x.Key()
+		}
 	}
 	for i, k := range keys {
-		if got[i] != k {
+		if tagged[i] && got[i] != k {
 			found[i], _ = get(t, k)
 		}
 	}
@@ -248,13 +259,14 @@ func find[K comparable, E Keyed[K]](b *bucket[K, E], tag uint8, k K) (*bucket[K,
 	return nil, 0
 }
 
-// firstWith returns the first entry with the tag. The chain must have one.
-func firstWith[K comparable, E Keyed[K]](b *bucket[K, E], tag uint8) E {
-	for ; ; b = b.next {
+// firstWith returns the first entry with the tag.
+func firstWith[K comparable, E Keyed[K]](b *bucket[K, E], tag uint8) (x E, ok bool) {
+	for ; b != nil; b = b.next {
 		if i := slices.Index(b.tags[:b.n], tag); i >= 0 {
-			return b.entries[i]
+			return b.entries[i], true
 		}
 	}
+	return x, false
 }
 
 // writableChain makes the buckets from *first to b writable, and returns the new b.
