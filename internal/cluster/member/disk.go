@@ -329,12 +329,21 @@ func loadState(s *storage.Store) (*fsm.Machine, error) {
 	return readState(io.NewSectionReader(f, 0, f.Info.Size), f.Info)
 }
 
-// readState reads a complete checkpoint file, which must match info.
+// readState reads a complete checkpoint file, which must match info. These checks cover it:
+//
+//   - The chain of CRCs finds changed bytes, and blocks that are missing, repeated or moved.
+//   - The size and the stored SHA-256 find an intact file of another checkpoint.
+//   - The digest, which is computed from all loaded records, finds damage that a CRC has missed.
+//
+// Computing the SHA-256 too would find no more damage to the state, and can triple the time of a
+// start. Store.Verify does it, while the member serves.
 func readState(r io.Reader, info *storage.Info) (*fsm.Machine, error) {
 	c, err := storage.NewCheckpointReader(r, info.File)
 	if err != nil {
 		return nil, err
 	}
+	c.Expect(info)
+
 	m, err := fsm.RestoreWith(c, new(sync.WaitGroup))
 	if err != nil {
 		return nil, err

@@ -66,13 +66,15 @@ type frameReader struct {
 	r    *bufio.Reader
 	max  int
 	head [frameHeader]byte
+	buf  []byte // a payload that fits is read into it, and is valid only until the next frame
 }
 
 func newFrameReader(r io.Reader, max int) *frameReader {
 	return &frameReader{r: bufio.NewReaderSize(r, bufferSize), max: max}
 }
 
-// next returns a frame whose payload the caller owns. It returns io.EOF only if the stream ends between two frames.
+// next returns a frame whose payload the caller owns, unless it is in buf. It returns io.EOF only
+// if the stream ends between two frames.
 func (fr *frameReader) next() (Frame, error) {
 	if _, err := io.ReadFull(fr.r, fr.head[:]); err != nil {
 		return Frame{}, err
@@ -81,7 +83,7 @@ func (fr *frameReader) next() (Frame, error) {
 	if int64(length) > int64(fr.max) {
 		return Frame{}, fmt.Errorf("peer: a frame has %d bytes (limit %d)", length, fr.max)
 	}
-	payload, err := readGrowing(fr.r, int(length))
+	payload, err := readGrowing(fr.r, int(length), fr.buf)
 	if err != nil {
 		return Frame{}, err
 	}
@@ -103,9 +105,14 @@ func (fr *frameReader) more() bool {
 }
 
 // readGrowing reads n bytes. It never allocates more than about twice what has arrived, so a sender can't use up memory
-// with a length alone.
-func readGrowing(r io.Reader, n int) ([]byte, error) {
-	buf := make([]byte, min(n, firstAlloc))
+// with a length alone. It uses buf if the bytes fit.
+func readGrowing(r io.Reader, n int, buf []byte) ([]byte, error) {
+	if buf != nil && n <= len(buf) {
+		buf = buf[:n]
+	} else {
+		buf = make([]byte, min(n, firstAlloc))
+	}
+
 	read := 0
 	for {
 		m, err := io.ReadFull(r, buf[read:])

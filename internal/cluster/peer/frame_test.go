@@ -89,7 +89,7 @@ func (g *greedless) Read(p []byte) (int, error) {
 
 func TestPromisedLengthCostsNothing(t *testing.T) {
 	for _, arrives := range []int{0, 10, 100_000, 1_000_000} {
-		if _, err := readGrowing(&greedless{t: t, left: arrives}, 8<<20); err != io.ErrUnexpectedEOF {
+		if _, err := readGrowing(&greedless{t: t, left: arrives}, 8<<20, nil); err != io.ErrUnexpectedEOF {
 			t.Errorf("%d of 8 MiB: %v", arrives, err)
 		}
 	}

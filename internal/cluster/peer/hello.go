@@ -92,7 +92,7 @@ func readOpening(r io.Reader) (opening, error) {
 		return opening{}, err
 	}
 	rest := head[len(magic):]
-	body, err := readGrowing(r, int(binary.BigEndian.Uint16(rest[2:])))
+	body, err := readGrowing(r, int(binary.BigEndian.Uint16(rest[2:])), nil)
 	if err != nil {
 		return opening{}, err
 	}

@@ -99,7 +99,7 @@ func (d *decoder) info() *Info {
 // CheckpointWriter writes a checkpoint. Call Close to complete it.
 type CheckpointWriter struct {
 	w     io.Writer
-	hash  hash.Hash
+	hash  *sideHash
 	crc   uint32
 	block []byte // the current block, with space for its length and checksum at the start
 	size  int64
@@ -118,7 +118,7 @@ func NewCheckpointWriter(w io.Writer, h *Header) (*CheckpointWriter, error) {
 	}
 	b := binary.LittleEndian.AppendUint32(checkpointMagic[:], checkpointVersion)
 	b = append(binary.LittleEndian.AppendUint32(b, uint32(len(payload))), payload...)
-	c := &CheckpointWriter{w: w, hash: sha256.New(), crc: chain(0, b), block: make([]byte, blockFrame, blockFrame+blockSize)}
+	c := &CheckpointWriter{w: w, hash: newSideHash(), crc: chain(0, b), block: make([]byte, blockFrame, blockFrame+blockSize)}
 	if err := c.write(binary.LittleEndian.AppendUint32(b, c.crc)); err != nil {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ func NewCheckpointWriter(w io.Writer, h *Header) (*CheckpointWriter, error) {
 
 func (c *CheckpointWriter) write(b []byte) error {
 	if c.err == nil {
-		c.hash.Write(b)
+		c.hash.add(b)
 		c.size += int64(len(b))
 		_, c.err = c.w.Write(b)
 	}
@@ -176,7 +176,7 @@ func (c *CheckpointWriter) Close() error {
 	if c.write(b) != nil {
 		return c.err
 	}
-	c.hash.Sum(c.sum[:0])
+	c.sum = c.hash.sum()
 	if c.write(c.sum[:]) == nil {
 		c.err = errors.New("the checkpoint is complete")
 		return nil
@@ -271,6 +271,10 @@ func (c *CheckpointReader) fill(p []byte) error {
 func (c *CheckpointReader) corrupt(off int64, reason string) error {
 	return &CorruptError{c.name, off, reason}
 }
+
+// Expect makes the reader compare the size and the SHA-256 in the trailer with want, instead of
+// computing that hash. The chain of CRCs still covers every other byte and its place.
+func (c *CheckpointReader) Expect(want *Info) { c.want, c.hash = want, nil }
 
 // Header returns the verified header.
 func (c *CheckpointReader) Header() Header { return c.header }

@@ -28,7 +28,7 @@ func checkpointBytes(t testing.TB, h *Header, content []byte) ([]byte, *Info) {
 }
 
 func TestCheckpointStream(t *testing.T) {
-	for _, size := range []int{0, 1, blockSize - 1, blockSize, blockSize + 1, 3*blockSize + 7} {
+	for _, size := range []int{0, 1, blockSize - 1, blockSize, blockSize + 1, 3*blockSize + 7, 3*hashedTogether + 7} {
 		content := make([]byte, size)
 		seeded := rand.NewChaCha8([32]byte{1})
 		seeded.Read(content)

@@ -86,6 +86,10 @@ func (in *Incoming) Write(p []byte) (int, error) {
 	if err != nil {
 		return n, in.s.tempFailed(fmt.Errorf("couldn't write a received checkpoint: %w", err))
 	}
+
+	if in.off/syncStride != (in.off-int64(n))/syncStride {
+		in.f.StartWriteback() // so that the sync in Finish has little left to do
+	}
 	return n, nil
 }
 
@@ -164,7 +168,8 @@ func (s *Store) unstage(staged []ChunkInfo) error {
 
 // Finish verifies the file against its description and makes it durable, for InstallSnapshot or CommitCheckpoint. If
 // the file is incomplete, it returns an error, and the transfer can continue. If the file is damaged, it returns a
-// CorruptError and deletes the file. The caller must have read all bytes through a CheckpointReader, which verifies the SHA-256.
+// CorruptError and deletes the file. Finish relies on the CRCs, so the caller must have checked
+// the SHA-256, or the digest of the state.
 func (in *Incoming) Finish() (*Info, error) {
 	if err := in.check(); err != nil {
 		return nil, err

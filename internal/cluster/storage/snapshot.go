@@ -246,7 +246,7 @@ func verifyCheckpoint(f vfs.File, name string, want *Info) error {
 func readBack(f vfs.File, name string, want *Info) error {
 	r, err := readCheckpoint(f, name, want)
 	if err == nil {
-		r.hash = nil
+		r.Expect(want)
 		_, err = io.Copy(io.Discard, r)
 	}
 	return err

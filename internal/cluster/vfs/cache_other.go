@@ -4,6 +4,8 @@ package vfs
 
 func (osFile) Uncache() {}
 
+func (osFile) StartWriteback() {}
+
 // Prefetch does nothing on this system.
 func Prefetch([]byte) {}
 

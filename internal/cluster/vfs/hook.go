@@ -248,6 +248,8 @@ func (f hookedFile) Size() (n int64, err error) {
 func (f hookedFile) Deleted() bool { return f.f.Deleted() }
 func (f hookedFile) Uncache()      { f.f.Uncache() }
 
+func (f hookedFile) StartWriteback() { f.f.StartWriteback() }
+
 // Close always closes the handle. A fault only changes the returned error.
 func (f hookedFile) Close() error {
 	fault := f.h.hook(Op{Kind: OpClose, Name: f.name})

@@ -119,6 +119,8 @@ func (f *memFile) Deleted() bool {
 
 func (f *memFile) Uncache() {}
 
+func (f *memFile) StartWriteback() {}
+
 func (f *memFile) Close() error {
 	return f.do("close", func() error {
 		f.closed = true
