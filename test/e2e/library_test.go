@@ -68,6 +68,8 @@ func TestLanguagesCalls(t *testing.T) {
 		{"minimum-hold", "", libraryMinimumHold},
 		{"lost-minimum-hold", "", libraryLostMinimumHold},
 		{"broken-lock", "", libraryBrokenLock},
+		{"spare-lease", "", librarySpareLease},
+		{"failed-unlock", "", libraryFailedUnlock},
 		{"failed-check", "", libraryFailedCheck},
 		{"inner-lock", "", libraryInnerLock},
 		{"cut-off", "", libraryCutOff},

@@ -324,11 +324,15 @@ var Held = class {
   }
   interrupt() {
     if (!this.signal.aborted) this.attempted = false;
-    this.#abort(this.#error("closed", "its function was told to stop"));
+    this.#abort(this.error("closed", "its function was told to stop"));
+  }
+  /** Aborts the signal after the block. The grant is still renewed. */
+  finish() {
+    this.#abort(this.error("closed", "its function has ended"));
   }
   /** Returns the signal's reason. @param {string} code @param {string} detail */
   lose(code, detail) {
-    this.#lost ??= this.#error(code, detail);
+    this.#lost ??= this.error(code, detail);
     clearTimeout(this.#timer);
     this.#abort(this.#lost);
     return this.#controller.signal.reason;
@@ -343,7 +347,7 @@ var Held = class {
     return Object.assign(loss, { cause });
   }
   /** @param {string} code @param {string} detail */
-  #error(code, detail) {
+  error(code, detail) {
     const hint = "Stop the work that needs it, and acquire it again.";
     detail = `lost ${this.what}: ${detail.replace(`${code}: `, "")}`;
     return new GrantLostError(code, detail, hint);
@@ -1130,8 +1134,21 @@ var GrantLease = class extends Lease {
    * @type {{ member: number, checked: number, forItem?: boolean, response: Promise<any> } | null}
    */
   #waiting = null;
+  #born = now();
   get granted() {
     return Boolean(this.#held);
+  }
+  /**
+   * Only a young lease serves another lock. It needs no keep-alive in between, and it is too young
+   * for a proxy to have timed out and repeated one of its requests.
+   */
+  get reusable() {
+    return !this.cancelled && now() < this.#born + Math.min(RENEW_EVERY, this.ttl / 3);
+  }
+  /** Ends the renewals of a grant that has been released. */
+  forget() {
+    this.#held?.lose("closed", "its function has ended");
+    this.#held = void 0;
   }
   /**
    * Returns the grant, or else the response.
@@ -1171,8 +1188,20 @@ var GrantLease = class extends Lease {
     end = Math.min(end, now() + transport.settings.timeout);
     try {
       await transport.call(this, { method: "PUT", target: `${path}/keepalive`, headers }, end);
-      const { nodes } = await transport.call(this, { method: "GET", target: path, headers }, end);
-      return !nodes?.length;
+    } catch (error) {
+      ours(error);
+      return false;
+    }
+    return this.isEmpty(this, end);
+  }
+  /**
+   * Returns whether a member confirms that the lease has no nodes.
+   * @param {import("./scope.js").Scope} scope @param {number} end
+   */
+  async isEmpty(scope, end) {
+    const read = { method: "GET", target: this.path, headers: this.headers };
+    try {
+      return !(await this.transport.call(scope, read, end)).nodes?.length;
     } catch (error) {
       ours(error);
       return false;
@@ -1306,6 +1335,27 @@ var Holder = class extends Scope {
   serve(recipe) {
     this.#recipe = Promise.allSettled([recipe]);
     return recipe.finally(() => void this.close());
+  }
+  get lease() {
+    return this.#lease;
+  }
+  /** Whether its lease may serve another lock. */
+  get reusable() {
+    return !this.cancelled && Boolean(this.#lease?.reusable);
+  }
+  /** Uses an empty lease for the first attempt. @param {GrantLease} lease */
+  take(lease) {
+    this.#lease = lease;
+  }
+  /** Leaves the empty lease open, but never touches it again. */
+  giveUp() {
+    const lease = (
+      /** @type {GrantLease} */
+      this.#lease
+    );
+    this.#lease = void 0;
+    lease.forget();
+    return lease;
   }
   /** Waits for a grant. @returns {Promise<Held>} */
   async acquire(wait = Infinity) {
@@ -1523,8 +1573,52 @@ var Holder = class extends Scope {
 
 // src/recipes.js
 var import_node_util3 = require("node:util");
+
+// src/confirm.js
+async function confirm(holder, held, check, end, release) {
+  const body = toJson({ checks: [merged(check, { token: held.grant.token })] });
+  const request = { method: "POST", target: "/v1/txn", body };
+  try {
+    await holder.transport.call(holder.requests, request, end);
+  } catch (failure) {
+    const { code, message } = ours(failure);
+    if (code === "stale_token") {
+      const how = release && await recordedEnd(holder, held, end);
+      if (how === "released") return;
+      if (!release) throw held.lose(code, message);
+      if (how || problems.get(release)?.outcome !== "unknown") throw held.error(code, message);
+    }
+    holder.warn(`can't tell if ${held.what} was broken: ${message}`);
+  }
+}
+__name(confirm, "confirm");
+async function unlock(holder, held, check, end) {
+  const { transport, requests, lease } = holder;
+  held.finish();
+  const request = { method: "DELETE", target: held.response.release, headers: lease?.headers };
+  try {
+    await transport.send(requests, request, Math.min(PATIENCE, transport.settings.timeout));
+  } catch (failure) {
+    await confirm(holder, held, check, end, ours(failure));
+    return false;
+  }
+  return !(check.shared || check.slots) || lease?.isEmpty(requests, end);
+}
+__name(unlock, "unlock");
+async function recordedEnd(holder, held, end) {
+  const read = { method: "GET", target: held.response.release.split("?")[0] };
+  const { history = [] } = await holder.transport.call(holder.requests, read, end).catch(ours);
+  for (const past of history) {
+    if (BigInt(past.token) === held.grant.token) return past.released;
+  }
+}
+__name(recordedEnd, "recordedEnd");
+
+// src/recipes.js
 var summary = /* @__PURE__ */ __name((error) => Buffer.from((0, import_node_util3.inspect)(error).split("\n")[0]).toString("utf8", 0, 256), "summary");
-async function hold(holder, check, use, wait = Infinity) {
+async function hold(holder, check, use, wait = Infinity, spares = void 0) {
+  const inDemand = spares?.inDemand;
+  spares?.lend(holder);
   const held = await holder.acquire(wait);
   const { grant } = held;
   held.fence = `${check.op === "term" ? "term:" : ""}${escapeName(check.dir)}=${grant.token}`;
@@ -1534,16 +1628,13 @@ async function hold(holder, check, use, wait = Infinity) {
   try {
     const outcome = await holder.run(held, () => use(grant));
     if ("error" in outcome) throw outcome.error;
-    const body = toJson({ checks: [merged(check, { token: grant.token })] });
-    const request = { method: "POST", target: "/v1/txn", body };
     end = now() + timeout;
-    await holder.transport.call(holder.requests, request, end).catch((error) => {
-      if (error.code === "stale_token") throw held.lose(error.code, error.message);
-      holder.warn(`can't tell if ${held.what} was broken: ${error.message}`);
-    });
+    if (!(inDemand && holder.reusable)) await confirm(holder, held, check, end);
+    else if (await unlock(holder, held, check, end)) spares.keep(holder);
     return outcome.value;
   } finally {
     await holder.leave(end ? Math.max(end - now(), 0) : Infinity);
+    spares?.noteEnd();
   }
 }
 __name(hold, "hold");
@@ -1763,6 +1854,45 @@ function endpoint(text, usualScheme) {
 }
 __name(endpoint, "endpoint");
 
+// src/spares.js
+var SOON = 250;
+var SpareLeases = class extends Scope {
+  static {
+    __name(this, "SpareLeases");
+  }
+  /** With the timers that close them. @type {Map<GrantLease, NodeJS.Timeout>} */
+  #leases = /* @__PURE__ */ new Map();
+  #lastEnd = -Infinity;
+  /** A lone lock saves nothing, and a sudden exit would leave its lease to expire. */
+  get inDemand() {
+    return now() - this.#lastEnd < SOON;
+  }
+  noteEnd() {
+    this.#lastEnd = now();
+  }
+  /** Gives a new holder a lease, if there is one. @param {Holder} holder */
+  lend(holder) {
+    for (const [lease, timer] of this.#leases) {
+      if (!lease.reusable) continue;
+      clearTimeout(timer);
+      this.#leases.delete(lease);
+      return holder.take(lease);
+    }
+  }
+  /** Takes the lease of a holder whose release a member has confirmed. @param {Holder} holder */
+  keep(holder) {
+    if (!holder.reusable) return;
+    const lease = holder.giveUp();
+    const close = /* @__PURE__ */ __name(() => lease.close().finally(() => this.#leases.delete(lease)), "close");
+    this.#leases.set(lease, setTimeout(close, SOON));
+  }
+  async close() {
+    for (const timer of this.#leases.values()) clearTimeout(timer);
+    await Promise.all([...this.#leases.keys()].map((lease) => lease.close()));
+    await super.close();
+  }
+};
+
 // src/watch.js
 var import_node_util5 = require("node:util");
 var POLL = 1e4;
@@ -1958,6 +2088,7 @@ var Client = class {
   }
   #transport;
   #writer;
+  #spares;
   #turns = new Turns();
   /** Workers and registrations, which bring in new work, and so end first. @type {Set<Holder>} */
   #intake = /* @__PURE__ */ new Set();
@@ -1966,6 +2097,7 @@ var Client = class {
   constructor(options = {}) {
     this.#transport = new Transport(new Settings(options));
     this.#writer = new Writer(this.#transport);
+    this.#spares = new SpareLeases(this.#transport.root);
   }
   /** @type {Api["close"]} */
   async close() {
@@ -2053,8 +2185,8 @@ var Client = class {
     });
     const request = { method: "POST", target, wait: LOCK_WAIT };
     const holder = new Holder(this.#transport, `lock ${name}`, request, options);
-    const holding = hold(holder, { op: "holder", dir: name, shared, slots: limit }, use, wait);
-    return serveAbortable(holder, holding, signal);
+    const check = { op: "holder", dir: name, shared, slots: limit };
+    return serveAbortable(holder, hold(holder, check, use, wait, this.#spares), signal);
   }
   /** @type {Api["once"]} */
   async once(name, job, options) {

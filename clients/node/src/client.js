@@ -6,6 +6,7 @@ import { PROCESS_NAME } from "./lease.js";
 import { elect, hold, keepRegistered, runOnce, work } from "./recipes.js";
 import { Scope } from "./scope.js";
 import { Settings } from "./settings.js";
+import { SpareLeases } from "./spares.js";
 import { Transport } from "./transport.js";
 import { Turns } from "./turns.js";
 import { allow, checkTime, decodeData, demand, duration, eager } from "./values.js";
@@ -29,6 +30,7 @@ const node = (/** @type {string} */ path) => `/v1/nodes${escapePath(path)}`;
 export class Client {
   #transport;
   #writer;
+  #spares;
   #turns = new Turns();
   /** Workers and registrations, which bring in new work, and so end first. @type {Set<Holder>} */
   #intake = new Set();
@@ -38,6 +40,7 @@ export class Client {
   constructor(options = {}) {
     this.#transport = new Transport(new Settings(options));
     this.#writer = new Writer(this.#transport);
+    this.#spares = new SpareLeases(this.#transport.root);
   }
 
   /** @type {Api["close"]} */
@@ -137,8 +140,9 @@ export class Client {
     });
     const request = { method: "POST", target, wait: LOCK_WAIT };
     const holder = new Holder(this.#transport, `lock ${name}`, request, options);
-    const holding = hold(holder, { op: "holder", dir: name, shared, slots: limit }, use, wait);
-    return serveAbortable(holder, holding, signal);
+    /** @type {import("./confirm.js").Check} */
+    const check = { op: "holder", dir: name, shared, slots: limit };
+    return serveAbortable(holder, hold(holder, check, use, wait, this.#spares), signal);
   }
 
   /** @type {Api["once"]} */

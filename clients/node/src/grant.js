@@ -94,12 +94,17 @@ export class Held {
 
   interrupt() {
     if (!this.signal.aborted) this.attempted = false;
-    this.#abort(this.#error("closed", "its function was told to stop"));
+    this.#abort(this.error("closed", "its function was told to stop"));
+  }
+
+  /** Aborts the signal after the block. The grant is still renewed. */
+  finish() {
+    this.#abort(this.error("closed", "its function has ended"));
   }
 
   /** Returns the signal's reason. @param {string} code @param {string} detail */
   lose(code, detail) {
-    this.#lost ??= this.#error(code, detail);
+    this.#lost ??= this.error(code, detail);
     clearTimeout(this.#timer);
     this.#abort(this.#lost);
     return this.#controller.signal.reason;
@@ -117,7 +122,7 @@ export class Held {
   }
 
   /** @param {string} code @param {string} detail */
-  #error(code, detail) {
+  error(code, detail) {
     const hint = "Stop the work that needs it, and acquire it again.";
     detail = `lost ${this.what}: ${detail.replace(`${code}: `, "")}`;
     return new GrantLostError(code, detail, hint);

@@ -22,9 +22,24 @@ export class GrantLease extends Lease {
    * @type {{ member: number, checked: number, forItem?: boolean, response: Promise<any> } | null}
    */
   #waiting = null;
+  #born = now();
 
   get granted() {
     return Boolean(this.#held);
+  }
+
+  /**
+   * Only a young lease serves another lock. It needs no keep-alive in between, and it is too young
+   * for a proxy to have timed out and repeated one of its requests.
+   */
+  get reusable() {
+    return !this.cancelled && now() < this.#born + Math.min(RENEW_EVERY, this.ttl / 3);
+  }
+
+  /** Ends the renewals of a grant that has been released. */
+  forget() {
+    this.#held?.lose("closed", "its function has ended");
+    this.#held = undefined;
   }
 
   /**
@@ -70,11 +85,24 @@ export class GrantLease extends Lease {
     end = Math.min(end, now() + transport.settings.timeout);
     try {
       await transport.call(this, { method: "PUT", target: `${path}/keepalive`, headers }, end);
-      const { nodes } = await transport.call(this, { method: "GET", target: path, headers }, end);
-      return !nodes?.length;
     } catch (error) {
       ours(error);
       return false; // the release reports any trouble that lasts
+    }
+    return this.isEmpty(this, end);
+  }
+
+  /**
+   * Returns whether a member confirms that the lease has no nodes.
+   * @param {import("./scope.js").Scope} scope @param {number} end
+   */
+  async isEmpty(scope, end) {
+    const read = { method: "GET", target: this.path, headers: this.headers };
+    try {
+      return !(await this.transport.call(scope, read, end)).nodes?.length;
+    } catch (error) {
+      ours(error);
+      return false;
     }
   }
 

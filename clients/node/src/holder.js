@@ -59,6 +59,28 @@ export class Holder extends Scope {
     return recipe.finally(() => void this.close());
   }
 
+  get lease() {
+    return this.#lease;
+  }
+
+  /** Whether its lease may serve another lock. */
+  get reusable() {
+    return !this.cancelled && Boolean(this.#lease?.reusable);
+  }
+
+  /** Uses an empty lease for the first attempt. @param {GrantLease} lease */
+  take(lease) {
+    this.#lease = lease;
+  }
+
+  /** Leaves the empty lease open, but never touches it again. */
+  giveUp() {
+    const lease = /** @type {GrantLease} */ (this.#lease);
+    this.#lease = undefined;
+    lease.forget();
+    return lease;
+  }
+
   /** Waits for a grant. @returns {Promise<Held>} */
   async acquire(wait = Infinity) {
     const began = now();

@@ -1,10 +1,11 @@
 // Locks, elections, runs, workers and registrations: when a program's code runs under a grant.
 import { inspect } from "node:util";
 import { now } from "./clock.js";
+import { confirm, unlock } from "./confirm.js";
 import { CoordError, GrantLostError, hasOwnCause, ours, temporary } from "./errors.js";
 import { fences } from "./grant.js";
 import { ENDED } from "./lease.js";
-import { decodeData, escapeName, merged, toJson, url } from "./values.js";
+import { decodeData, escapeName, url } from "./values.js";
 
 /** @import { Held } from "./grant.js" */
 /** @import { Holder } from "./holder.js" */
@@ -16,11 +17,15 @@ const summary = (error) => Buffer.from(inspect(error).split("\n")[0]).toString("
 /**
  * @template T
  * @param {Holder} holder
- * @param {{ op: "holder" | "term", dir: string, shared?: boolean, slots?: number }} check
- *   the operation that confirms the grant
+ * @param {import("./confirm.js").Check} check
  * @param {(grant: Grant) => T | PromiseLike<T>} use
+ * @param {import("./spares.js").SpareLeases} [spares]
+ *   not for a term, whose resignation wouldn't tell of a transfer
  */
-export async function hold(holder, check, use, wait = Infinity) {
+export async function hold(holder, check, use, wait = Infinity, spares = undefined) {
+  const inDemand = spares?.inDemand;
+  spares?.lend(holder);
+
   const held = await holder.acquire(wait);
   const { grant } = held;
   held.fence = `${check.op === "term" ? "term:" : ""}${escapeName(check.dir)}=${grant.token}`;
@@ -32,19 +37,15 @@ export async function hold(holder, check, use, wait = Infinity) {
     const outcome = await holder.run(held, () => use(grant));
     if ("error" in outcome) throw outcome.error;
 
-    // An operator may have broken the lock since the last renewal. A release would tell as well,
-    // but its retry can't tell that from its own first attempt.
-    const body = toJson({ checks: [merged(check, { token: grant.token })] });
-    const request = { method: "POST", target: "/v1/txn", body };
+    // An operator may have ended the grant since the last renewal.
     end = now() + timeout;
-    await holder.transport.call(holder.requests, request, end).catch((error) => {
-      if (error.code === "stale_token") throw held.lose(error.code, error.message);
-      holder.warn(`can't tell if ${held.what} was broken: ${error.message}`);
-    });
+    if (!(inDemand && holder.reusable)) await confirm(holder, held, check, end);
+    else if (await unlock(holder, held, check, end)) spares.keep(holder);
     return outcome.value;
   } finally {
     // If the check has used up the caller's time, the release goes on in the background.
     await holder.leave(end ? Math.max(end - now(), 0) : Infinity);
+    spares?.noteEnd();
   }
 }
 

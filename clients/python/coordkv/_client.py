@@ -23,6 +23,7 @@ from ._process import PerProcess, process_name
 from ._recipes import Registration, synchronous, to_its_end
 from ._scope import Closing, Scope
 from ._settings import Settings
+from ._spares import SpareLeases
 from ._transport import Request, Transport
 from ._values import (
     Instance,
@@ -53,6 +54,7 @@ class _Local:
 
     def __init__(self, transport: Transport, inherited: _Local | None) -> None:
         self.transport, self.writer = transport, Writer(transport)
+        self.spares = SpareLeases(transport.root)
         _closing.transports.add(transport)
         if inherited and inherited.transport.root.cancelled.is_set():
             transport.root.cancel()
@@ -209,7 +211,8 @@ class Client(Closing):
         def new_block() -> AbstractContextManager[Grant]:
             request = Request("POST", url(target, owner=process_name()), wait=LOCK_WAIT)
             holder = self._holder(Grant, f"lock {name}", request)
-            return _recipes.hold(holder, name, patience, shared=shared, slots=limit or 0)
+            spares = self._per_process.get().spares
+            return _recipes.hold(holder, name, patience, spares, shared=shared, slots=limit or 0)
 
         return _recipes.Lock(new_block)
 

@@ -10,10 +10,8 @@ import weakref
 
 from ._errors import CoordError, log
 from ._grantlease import GrantLease
-from ._holder import Holder
+from ._holder import EXIT_TIMEOUT, Holder
 from ._transport import Transport
-
-EXIT_TIMEOUT = 2.0  # seconds for the releases, so that an outage hardly delays a script
 
 transports: weakref.WeakSet[Transport] = weakref.WeakSet()  # of all clients
 
@@ -60,24 +58,24 @@ def _await_blocks(transport: Transport, began: float) -> None:
 
 
 def _release_at_exit() -> None:
-    """Ends only grants. A close would delay every script in an outage."""
+    """Ends only grants and spare leases. A close would delay every script in an outage."""
     own = [each for each in list(transports) if not each.root.inherited()]
     _hide_stops_of_threads()
     began = time.monotonic()
 
-    holders = []
+    ending = []
     for transport in own:
         with transport.root.mutex:
-            for holder in transport.root.below(Holder):
-                holder.cancel()
-                holders.append(holder)
+            for scope in [*transport.root.below(Holder), *transport.root.below(GrantLease)]:
+                scope.cancel()
+                ending.append(scope)
 
     for transport in own:
         _await_blocks(transport, began)
 
     end = time.monotonic() + EXIT_TIMEOUT
-    for holder in holders:
-        holder.join(end)
+    for scope in ending:
+        scope.join(end)
 
 
 def _hide_stops_of_threads() -> None:

@@ -35,7 +35,7 @@ class GrantLease(Lease):
     held: Held | None = None
     parting: Request | None = None  # to be sent before the lease is closed
     result: Request | None = None  # of the last finished job
-    wanted = True  # False ends the renewals, even if an exception interrupts the call of `end`
+    wanted = True  # False closes it at the next tick: it is spare, or `end` may be interrupted
     _waiting: tuple[int, float] | None = None  # the member that has the request, and since when
     _claimed_at: float | None = None  # when a request for an item was sent that has no response
 
@@ -43,7 +43,9 @@ class GrantLease(Lease):
         self.renewals = Scope()
         self._asking = Scope() if kind is Item else self.renewals
         self._answered = threading.Event() if kind is Item else None
+        opened = time.monotonic()
         super().__init__(transport, parent, transport.session_ttl, end)
+        self._reusable_until = opened + min(RENEW_EVERY, self.ttl / 3)
         self.start(self._tend)
 
     def ask(self, request: Request, patience: float) -> Json | None:
@@ -77,12 +79,25 @@ class GrantLease(Lease):
         """
         end = min(end, time.monotonic() + self.transport.timeout)
         renew = Request("PUT", f"{self.path}/keepalive", None, self.headers)
-        read = Request("GET", self.path, None, self.headers)
         try:
             self.transport.call(self, renew, end)
-            return not self.transport.call(self, read, end).get("nodes")
         except CoordError:
             return False  # the release reports any trouble that lasts
+        return self.is_empty(end)
+
+    def is_empty(self, end: float) -> bool:
+        """Returns whether a member confirms that the lease has no nodes."""
+        read = Request("GET", self.path, None, self.headers)
+        try:
+            return not self.transport.call(self, read, end).get("nodes")
+        except CoordError:
+            return False
+
+    def reusable(self) -> bool:
+        """Only a young lease serves another lock. It needs no keep-alive in between, and it is too
+        young for a proxy to have timed out and repeated one of its requests.
+        """
+        return not self.cancelled.is_set() and time.monotonic() < self._reusable_until
 
     def enter(self, held: H, patience: float) -> H:
         """Begins the block of the grant that `ask` has returned."""
@@ -137,7 +152,12 @@ class GrantLease(Lease):
     def _tend(self) -> None:
         failures, probed = 0, 0.0
         due = time.monotonic() + RENEW_EVERY
-        while not self.renewals.cancelled.wait(due - time.monotonic()) and self.wanted:
+        while not self.renewals.cancelled.wait(due - time.monotonic()):
+            with self.mutex:  # or a holder could take a spare lease while it ends
+                if not self.wanted:
+                    self.end()
+                    break
+
             due = time.monotonic() + RENEW_EVERY
             held, waiting = self.held, self._waiting
             patience = PATIENCE + failures / 2
@@ -165,8 +185,6 @@ class GrantLease(Lease):
                     held._loss.happen(error.code, error.args[1])
                     held._loss.deadline = -math.inf
 
-        if not self.renewals.cancelled.is_set():  # a release was interrupted
-            self.end()
         if self._answered:
             self._answered.wait((self._claimed_at or -math.inf) + LINGER - time.monotonic())
             self._asking.cancel()

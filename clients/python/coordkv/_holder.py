@@ -17,6 +17,7 @@ from ._transport import PATIENCE, Request, Transport
 from ._values import Json, url
 
 TAKEN = ("lock_held", "node_exists", "no_space", "quota_exceeded")
+EXIT_TIMEOUT = 2.0  # seconds for the releases at an exit, so that an outage hardly delays a script
 OVERDUE = (
     "coord: skipping %s: %s has been running it since %s, longer than its period; "
     "if it hangs, stop it with: coord rm %s"
@@ -61,6 +62,18 @@ class Holder(Scope, Generic[H]):
         """Until its signal, a block around the caller would count as finished or failed."""
         if self._parent and self.transport.closing_since is not None:
             self._parent.cancelled.wait()
+
+    def take(self, lease: GrantLease) -> None:
+        """Uses an empty lease for the first attempt. The caller has the mutex."""
+        self.lease = lease
+        self._leased = lease.wanted = True
+
+    def give_up(self) -> GrantLease:
+        """Leaves the empty lease open, but never touches it again. The caller has the mutex."""
+        self.lease.wanted = self._leased = False
+        self.lease.held = None
+        self.lease.leave()
+        return self.lease
 
     def acquire(self, wait: float = math.inf) -> H:
         """The caller must release, even after an error."""

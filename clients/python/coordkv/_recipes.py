@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import inspect
-import json
 import math
 import signal
 import threading
@@ -14,12 +13,14 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import Any, TypeVar
 
 from ._blocks import Blocks
+from ._confirm import confirm, unlock
 from ._errors import CoordError, GrantLostError, from_signal_handler, log
 from ._grant import Grant, Held, Item, Run
 from ._grantlease import GrantLease, H
 from ._holder import Holder, NotDue
 from ._lease import ENDED
 from ._scope import Backoff, Closing, end_if_interrupted
+from ._spares import SpareLeases
 from ._transport import Request
 from ._values import escape_name, url
 
@@ -72,12 +73,22 @@ def _await(holder: Holder[H], future: futures.Future[object]) -> None:
 
 
 @contextmanager
-def hold(holder: Holder[Grant], name: str, wait: float, **sharing: object) -> Iterator[Grant]:
+def hold(
+    holder: Holder[Grant],
+    name: str,
+    wait: float,
+    spares: SpareLeases | None = None,
+    **sharing: object,
+) -> Iterator[Grant]:
+    """Holds a lock, or without `spares` a term, whose resignation wouldn't tell of a transfer."""
     end = math.inf
     try:
+        in_demand = spares and spares.in_demand()
+        if spares:
+            spares.lend(holder)
+
         grant = holder.acquire(wait)
-        is_term = "term" in grant._response
-        grant._fence = f"{'term:' if is_term else ''}{escape_name(name)}={grant.token}"
+        grant._fence = f"{'' if spares else 'term:'}{escape_name(name)}={grant.token}"
         try:
             yield grant
         except GeneratorExit:  # the block's generator is abandoned, so no caller can get an error
@@ -85,21 +96,17 @@ def hold(holder: Holder[Grant], name: str, wait: float, **sharing: object) -> It
             raise
         grant._finish()
 
-        # An operator may have broken the lock since the last renewal. A release would tell as
-        # well, but its retry can't tell that from its own first attempt.
-        check = {"op": "term" if is_term else "holder", "dir": name, "token": str(grant.token)}
-        body = json.dumps({"checks": [{**check, **sharing}]}).encode()
+        # An operator may have ended the grant since the last renewal.
+        check = {"op": "holder" if spares else "term", "dir": name, "token": str(grant.token)}
         end = time.monotonic() + holder.transport.timeout
-        try:
-            holder.transport.call(holder, Request("POST", "/v1/txn", body), end)
-        except CoordError as error:
-            if error.code == "stale_token":
-                grant._loss.happen("not_holder", error.args[1])
-                grant.check()
-            if error.code != "closed":
-                log.warning("coord: can't tell if %s was broken: %s", holder.what, error._summary)
+        if not (spares and in_demand and holder.lease.reusable()):
+            confirm(holder, grant, {**check, **sharing}, end)
+        elif unlock(holder, grant, {**check, **sharing}, end):
+            spares.keep(holder)
     finally:
         holder.release(end)
+        if spares:
+            spares.note_end()
 
 
 class Lock:

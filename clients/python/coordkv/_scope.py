@@ -40,6 +40,13 @@ class Scope:
                 if parent.cancelled.is_set():
                     self.cancelled.set()
 
+    def move(self, parent: Scope) -> None:
+        """The caller has the mutex, and has checked that the new parent isn't cancelled."""
+        assert self._parent
+        self._parent._children.discard(self)
+        parent._children.add(self)
+        self._parent = parent
+
     def inherited(self) -> bool:
         return self.pid != os.getpid()
 

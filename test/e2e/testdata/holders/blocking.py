@@ -32,6 +32,9 @@ def hold(pipe, kind, name):
         raise RuntimeError("the work always fails")
 
     if kind == "lock":
+        for _ in range(2):  # the grant then has a reused lease, unless the machine is slow
+            with client.lock(name):
+                pass
         with client.lock(name) as grant:
             work(grant)
     elif kind == "term":

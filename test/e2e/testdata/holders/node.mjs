@@ -29,6 +29,9 @@ async function hold(pipe, kind, name) {
     throw new Error("the work always fails");
   }
 
+  // The grant then has a reused lease, unless the machine is slow.
+  for (let i = 0; i < 2 && kind === "lock"; i++) await client.lock(name, () => {});
+
   if (kind === "lock") await client.lock(name, work, { signal });
   else if (kind === "term") await client.elect(name, work, { signal });
   else if (kind === "run") await client.once(name, work, { everyMs: 3_600_000, signal });

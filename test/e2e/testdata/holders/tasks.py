@@ -38,6 +38,9 @@ async def hold(finished, pipe, kind, name):
 
     try:
         if kind == "lock":
+            for _ in range(2):  # the grant then has a reused lease, unless the machine is slow
+                async with client.lock(name):
+                    pass
             async with client.lock(name) as grant:
                 await work(grant)
         elif kind == "term":

@@ -1,0 +1,63 @@
+"""Finds out whether a lock or term was still held when its block ended."""
+
+from __future__ import annotations
+
+import json
+from contextlib import suppress
+
+from ._errors import CoordError, log
+from ._grant import Grant
+from ._holder import Holder
+from ._transport import PATIENCE, Request
+from ._values import Json
+
+
+def confirm(
+    holder: Holder[Grant], grant: Grant, check: Json, end: float, release: CoordError | None = None
+) -> None:
+    """Raises GrantLostError if the check fails, unless a `release` that failed has taken effect."""
+    body = json.dumps({"checks": [check]}).encode()
+    try:
+        holder.transport.call(holder, Request("POST", "/v1/txn", body), end)
+        return
+    except CoordError as failure:
+        error = failure
+
+    if error.code == "stale_token":
+        how = _recorded_end(holder, grant, end) if release else None
+        if how == "released":
+            return
+        if how or not (release and release._outcome == "unknown"):
+            grant._loss.happen("not_holder", error.args[1])
+            grant._loss.cause = ("not_holder", error.args[1])  # `unlock` has given another
+            grant.check()
+
+    if error.code != "closed":
+        log.warning("coord: can't tell if %s was broken: %s", holder.what, error._summary)
+
+
+def unlock(holder: Holder[Grant], grant: Grant, check: Json, end: float) -> bool:
+    """Like `confirm`, but releases the lock instead. Returns whether that has emptied its lease."""
+    grant._loss.happen("closed", "its block has ended")  # for threads that it has left behind
+    request = Request("DELETE", grant._response["release"], None, holder.lease.headers)
+    try:
+        holder.transport.send(holder, request, min(PATIENCE, holder.transport.timeout))
+    except CoordError as error:
+        failure = error
+    else:
+        # A proxy may have sent the request for the lock twice. An exclusive lock refuses the copy,
+        # but the others grant it too.
+        return not (check["shared"] or check["slots"]) or holder.lease.is_empty(end)
+
+    confirm(holder, grant, check, end, failure)
+    return False
+
+
+def _recorded_end(holder: Holder[Grant], grant: Grant, end: float) -> str | None:
+    """Returns how a grant has ended, if the lock's history still has it and can be read."""
+    with suppress(CoordError):
+        read = Request("GET", grant._response["release"].partition("?")[0])
+        for past in holder.transport.call(holder, read, end).get("history", []):
+            if int(past["token"]) == grant.token:
+                return str(past["released"])
+    return None

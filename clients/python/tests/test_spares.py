@@ -1,0 +1,160 @@
+import asyncio
+import math
+import multiprocessing
+import os
+import threading
+import time
+import warnings
+from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
+
+import coordkv
+from coordkv import _closing, aio
+from coordkv._errors import unreachable
+from coordkv._grantlease import GrantLease
+
+from .fake import FakeCluster
+
+
+class SparesTest(FakeCluster):
+    """The token of a fake grant is the number of its lease."""
+
+    def setUp(self):
+        super().setUp()
+        self.owned = []
+        self.patch(mock.patch("coordkv._spares.SOON", 1000))
+        self.patch(mock.patch("coordkv._grantlease.RENEW_EVERY", 1000))
+        self.cycle()
+
+    def cycle(self, name="l", **options):
+        with self.client.lock(name, **options) as grant:
+            return grant.token
+
+    def test_lone_lock_closes_its_lease(self):
+        self.assertEqual(self.leases, set())
+        with mock.patch("coordkv._spares.SOON", 0):
+            self.cycle()
+        self.assertEqual(self.leases, set())
+
+    def test_lock_costs_two_requests(self):
+        self.cycle()
+        self.sent.clear()
+        self.assertEqual([self.cycle("a"), self.cycle("b")], [2, 2])
+        self.assertEqual([request.method for _, request in self.sent], ["POST", "DELETE"] * 2)
+        self.client.close()
+        self.assertEqual(self.leases, set())
+
+    def test_old_lease_is_not_reused(self):
+        self.cycle()
+        later = time.monotonic() + 1001
+        with mock.patch("time.monotonic", lambda: later):
+            self.assertEqual(self.cycle(), 3)
+
+    def test_spare_lease_closes_itself(self):
+        with mock.patch("coordkv._grantlease.RENEW_EVERY", 0.01):
+            with mock.patch.object(GrantLease, "reusable", return_value=True):
+                with self.client.lock("l") as grant:
+                    pass
+        grant._scope.join()
+        self.assertEqual(self.leases, set())
+
+    def test_blocks_never_share_a_lease(self):
+        self.cycle()
+        together = threading.Barrier(4)
+
+        def hold(_):
+            with self.client.lock("l", limit=4) as grant:
+                together.wait()
+                return grant.token
+
+        with ThreadPoolExecutor(4) as pool:
+            for _ in range(20):
+                self.assertEqual(sorted(pool.map(hold, range(4))), [2, 3, 4, 5])
+
+    def test_grant_is_lost_before_its_release_and_stays_so(self):
+        def at_release():
+            seen.append(first.lost.is_set())
+            yield None
+
+        seen = []
+        self.failures["/item/release"] = at_release()
+        with self.client.lock("l") as first:
+            pass
+        with self.client.lock("l") as second:
+            self.assertEqual((seen, first.token, second.lost.is_set()), ([True], 2, False))
+            self.assertRaises(coordkv.GrantLostError, first.check)
+
+    def test_end_of_a_task_leaves_the_next_holder_alone(self):
+        async def cycles():
+            async with aio.Client("a", session_ttl=3600) as client:
+                for _ in range(4):
+                    async with client.lock("l") as grant:
+                        tokens.append(grant.token)
+
+        tokens = []
+        asyncio.run(cycles())
+        self.assertEqual((tokens, self.leases), ([2, 3, 3, 3], set()))
+
+    def test_failed_block_closes_the_lease(self):
+        self.cycle()
+        with self.assertRaises(KeyError), self.client.lock("l"):
+            raise KeyError
+        self.assertEqual(self.leases, set())
+
+    def test_lease_with_the_copy_of_a_shared_grant_is_closed(self):
+        self.owned = ["/locks/l/copy"]
+        for options in [{"shared": True}, {"limit": 2}]:
+            self.cycle(**options)
+            self.assertEqual(self.leases, set())
+
+    def test_terms_have_their_own_leases(self):
+        self.cycle()
+        self.client.elect("e", lambda term: self.assertEqual(term.token, 3))
+        self.assertEqual(self.leases, {2})
+
+    def test_release_without_a_record(self):
+        def fail(error):
+            self.failures["/item/release"] = iter([error])
+            self.failures["/v1/txn"] = iter([coordkv.CoordError("stale_token", "")])
+            self.cycle()
+
+        with self.assertRaisesRegex(coordkv.GrantLostError, "^not_holder"):
+            fail(coordkv.CoordError("not_holder", ""))
+        with self.assertLogs("coordkv") as logs:
+            fail(unreachable("reset", sent=True))
+        self.assertIn("can't tell if lock l was broken", logs.output[0])
+        self.assertEqual(self.leases, set())
+
+    def test_interrupt_never_gives_a_lease_two_holders(self):
+        for step in ["_scope.Scope.move", "_holder.Holder.take", "_holder.Holder.give_up"]:
+            self.cycle()
+            with mock.patch(f"coordkv.{step}", side_effect=KeyboardInterrupt):
+                self.assertRaises(KeyboardInterrupt, self.cycle)
+            with self.client.lock("a") as a, self.client.lock("b") as b:
+                self.assertNotEqual(a.token, b.token)
+                self.assertLessEqual({a.token, b.token}, self.leases)
+
+    def test_exit_closes_spare_leases(self):
+        self.cycle()
+        with mock.patch.object(_closing, "EXIT_TIMEOUT", math.inf):
+            with mock.patch.object(threading, "excepthook"):
+                _closing._release_at_exit()
+        self.assertEqual(self.leases, set())
+
+    def test_child_of_multiprocessing_has_its_own_leases_and_closes_them(self):
+        def child():
+            def report(code):
+                results.put((tokens, self.leases))
+                real_exit(code)
+
+            tokens = [self.cycle() for _ in range(3)]
+            real_exit, os._exit = os._exit, report
+
+        self.cycle()
+        context = multiprocessing.get_context("fork")
+        results = context.SimpleQueue()
+        with mock.patch("coordkv._spares.EXIT_TIMEOUT", math.inf), warnings.catch_warnings():
+            warnings.simplefilter("ignore", DeprecationWarning)  # of a fork beside threads
+            context.Process(target=child).start()
+        self.assertEqual(results.get(), ([3, 4, 4], {2}))
+        self.assertEqual(self.cycle(), 2)
