@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -17,8 +18,8 @@ import (
 
 const (
 	librariesID    = "libraries"
-	libraryColumns = "Python,asyncio,Node.js"
-	libraryWriters = 8
+	libraryColumns = "Python,asyncio,Node.js,kazoo"
+	libraryCallers = 8
 	libraryWorkers = 10
 )
 
@@ -87,7 +88,7 @@ func (r libraryRun) steadyWrites() error {
 	if _, err := r.leader.do(context.Background(), "PUT", "/v1/nodes/written", ""); err != nil {
 		return err
 	}
-	p, err := r.language.start(r.cluster, "write", libraryWriters)
+	p, err := r.language.start(r.cluster, "write", libraryCallers)
 	if err != nil {
 		return err
 	}
@@ -256,18 +257,17 @@ func (r libraryRun) passLock(holder, next *script) (time.Duration, error) {
 func (r *report) writeLibraries(out io.Writer) {
 	t := newTable(true, "measurement", "unit")
 	t.out = out
-	for _, l := range languages {
-		t.columns = append(t.columns, l.name)
-	}
+	names := strings.Split(libraryColumns, ",")
+	t.columns = append(t.columns, names...)
 
 	var from origins
 	for _, x := range r.rows {
-		if x.part != librariesID && x.part != libraryRatesID {
+		if x.part != librariesID && x.part != libraryRatesID && x.part != kazooID {
 			continue
 		}
 		cells := []string{x.what + from.mark(x), x.unit}
-		for _, l := range languages {
-			cells = append(cells, cell(x.values, l.name))
+		for _, name := range names {
+			cells = append(cells, cell(x.values, name))
 		}
 		t.row(cells...)
 	}

@@ -18,11 +18,10 @@ type libraryLoad struct {
 	usualRate  float64 // sizes a window, so that it takes about -time
 }
 
-var libraryLoads = []libraryLoad{
-	{"sets", "writes", 1000},
-	{"locks", "lock cycles", 250},
-	{"jobs", "jobs", 400},
-}
+var (
+	lockCycles   = libraryLoad{"locks", "lock cycles", 500}
+	libraryLoads = []libraryLoad{{"sets", "writes", 1000}, lockCycles, {"jobs", "jobs", 400}}
+)
 
 // libraryRates has the measurements of the libraries that take only seconds.
 func (b *bench) libraryRates() error {
@@ -39,7 +38,7 @@ func (r libraryRun) rates() error {
 
 	var scripts []*script
 	for _, l := range versions {
-		p, err := l.start(r.cluster, "windows", libraryWriters)
+		p, err := l.start(r.cluster, "windows", libraryCallers)
 		if err != nil {
 			return err
 		}
@@ -53,10 +52,10 @@ func (r libraryRun) rates() error {
 			return fmt.Errorf("%s: %w", load.what, err)
 		}
 
-		what := fmt.Sprintf("%s, %d at a time", load.what, libraryWriters)
+		what := fmt.Sprintf("%s, %d at a time", load.what, libraryCallers)
 		r.add(what, perSecond, slices.Sorted(slices.Values(rates[0]))[r.repeats/2])
 		if len(rates) > 1 {
-			r.printChange(load, rates[0], rates[1])
+			printRatio(r.language.name+", "+load.what, rates[0], "the old library", rates[1])
 		}
 	}
 	return nil
@@ -82,7 +81,7 @@ func (r libraryRun) windows(load libraryLoad, scripts []*script) ([][]float64, e
 }
 
 func (r libraryRun) window(load libraryLoad, p *script, name string) (rate float64, err error) {
-	each := int(math.Ceil(load.usualRate * r.took.Seconds() / libraryWriters))
+	each := int(math.Ceil(load.usualRate * r.took.Seconds() / float64(p.callers)))
 	if load.name == "jobs" {
 		if err := r.fillQueue(name, each); err != nil {
 			return 0, err
@@ -94,13 +93,13 @@ func (r libraryRun) window(load libraryLoad, p *script, name string) (rate float
 	}
 	text, err := p.line()
 	seconds, unreadable := strconv.ParseFloat(text, 64)
-	return float64(each*libraryWriters) / seconds, cmp.Or(err, unreadable)
+	return float64(each*p.callers) / seconds, cmp.Or(err, unreadable)
 }
 
 // fillQueue pushes this many items for each worker.
 func (r libraryRun) fillQueue(name string, each int) error {
 	var pushers sync.WaitGroup
-	errs := make([]error, libraryWriters)
+	errs := make([]error, libraryCallers)
 	for i := range errs {
 		pushers.Go(func() {
 			c := r.cluster.service().httpClient(0)
@@ -115,14 +114,13 @@ func (r libraryRun) fillQueue(name string, each int) error {
 	return cmp.Or(errs...)
 }
 
-// printChange compares window by window, which cancels the changes of the machine's speed.
-func (r libraryRun) printChange(load libraryLoad, now, old []float64) {
+// printRatio compares window by window, which cancels the changes of the machine's speed.
+func printRatio(what string, own []float64, whose string, other []float64) {
 	var changes []float64
-	for i := range now {
-		changes = append(changes, math.Log(now[i]/old[i]))
+	for i := range own {
+		changes = append(changes, math.Log(own[i]/other[i]))
 	}
 
 	mean, stdErr := meanOf(changes)
-	fmt.Printf("%s, %s: %.3f times the rate of the old library (standard error %.3f)\n",
-		r.language.name, load.what, math.Exp(mean), stdErr)
+	fmt.Printf("%s: %.3f times the rate of %s (standard error %.3f)\n", what, math.Exp(mean), whose, stdErr)
 }

@@ -58,6 +58,7 @@ var experiments = []struct {
 	{idleWorkersID, (*bench).idleWorkerWrites},
 	{"memory of a small tree", (*bench).smallTree},
 	{"a million nodes", (*bench).manyNodes},
+	{crashID, (*bench).crashes},
 	{childrenID, func(b *bench) error { return b.compareLarge(b.hugeDirectory(), (*large).steps) }},
 	{catchUpID + " with many children", func(b *bench) error { return b.catchUp(b.hugeDirectory()) }},
 	{valuesID, func(b *bench) error { return b.compareLarge(b.largeValues(), (*large).steps) }},
@@ -79,6 +80,7 @@ var experiments = []struct {
 	{stormID, (*bench).storm},
 	{librariesID, (*bench).libraries},
 	{libraryRatesID, (*bench).libraryRates},
+	{kazooID, (*bench).besideKazoo},
 	{neighboursID, (*bench).neighbours},
 	{resumeID, (*bench).resumedWatches},
 }

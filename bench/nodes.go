@@ -75,17 +75,17 @@ const ownHalf = "p99 at half that rate"
 func (b *bench) largeTree(s *server, common *float64) (err error) {
 	add := func(what, unit string, value float64) { b.addOfTree(b.nodes, s, what, unit, value) }
 	w := workload{op: opSet, conns: 64, window: 16, nodes: b.nodes}
-	s.kill(0)
-	start, reader := time.Now(), retrying{to: s.system}
-	defer reader.close()
-	if err := errors.Join(s.restart(0), reader.do(opGet, b.nodes-1)); err != nil {
+	took, err := b.timeRestart(s)
+	if err != nil {
 		return err
 	}
-	add(restarted, "s", time.Since(start).Seconds())
+	add(restarted, "s", took.Seconds())
 	if s.name() == "etcd" {
 		return nil
 	}
 
+	reader := retrying{to: s.system}
+	defer reader.close()
 	if err := errors.Join(b.profileRestart(s), reader.do(opGet, 0)); err != nil {
 		return err
 	}

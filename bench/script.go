@@ -39,6 +39,8 @@ type script struct {
 	cmd *exec.Cmd
 	in  io.WriteCloser
 	out *bufio.Reader
+
+	callers int // its threads or tasks
 }
 
 // start runs the load. The leader is its first endpoint.
@@ -50,12 +52,19 @@ func (l language) start(s *server, mode string, count int) (*script, error) {
 		}
 	}
 
+	return startScript(l.command(endpoints, mode, count), count)
+}
+
+func (l language) command(endpoints, mode string, count int) *exec.Cmd {
 	clients := cmp.Or(l.clients, "../clients")
 	cmd := exec.Command(l.interpreter, l.file, mode, strconv.Itoa(count))
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "COORD_") })
 	cmd.Env = append(cmd.Env, "COORD_ENDPOINTS="+endpoints, "CLIENTS="+clients, "PYTHONPATH="+clients+"/python")
-	cmd.Stderr = os.Stderr
+	return cmd
+}
 
+func startScript(cmd *exec.Cmd, callers int) (*script, error) {
+	cmd.Stderr = os.Stderr
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -64,7 +73,7 @@ func (l language) start(s *server, mode string, count int) (*script, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &script{cmd, in, bufio.NewReader(out)}, cmd.Start()
+	return &script{cmd, in, bufio.NewReader(out), callers}, cmd.Start()
 }
 
 // line returns the next line of the output.

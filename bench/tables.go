@@ -63,7 +63,8 @@ var (
 		{"memory of a member with 1,000 nodes, at 2,000 writes a second", "1,000 nodes: peak memory at 2,000 sets a second"},
 		{"an event reaches 1,000 connections", "event to 1000 connections"},
 		{"a million nodes: memory at rest", million + "memory at rest"},
-		{"a million nodes: restart after kill -9", million + restarted},
+		{"a million nodes: restart after kill -9, at rest", million + restarted},
+		{"a million nodes: restart after kill -9, just after heavy writing", million + restartedAfter},
 		{"a million nodes: pipelined writes a second", million + "sets"},
 	}}
 	collectorTable = selection{"a million nodes", []string{"coord"}, []namedRow{
