@@ -9,8 +9,10 @@ import (
 
 func (f osFile) Uncache() { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) } // only advice
 
-// A flag that waits would consume a write error, which the next Sync must report.
-func (f osFile) StartWriteback() { _ = unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE) }
+func (f osFile) StartWriteback() {
+	// A flag that waits would consume a write error, which the next Sync must report.
+	_ = unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE)
+}
 
 // Prefetch reads a part of a mapped file with one request to the disk. A mapping for random access would make one for each page.
 func Prefetch(mapped []byte) {
