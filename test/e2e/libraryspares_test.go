@@ -9,10 +9,10 @@ import (
 
 // lockUntil takes the stage's lock again and again, because only a quick round passes its lease
 // on. It returns the result of the last round.
-func (s *stage) lockUntil(c reply, what string, done func() bool) (result reply) {
+func (s *stage) lockUntil(c reply, options named, what string, done func() bool) (result reply) {
 	s.t.Helper()
 	s.await(what, func() bool {
-		call := c.begin("lock", s.name, aBlock)
+		call := c.begin("lock", s.name, aBlock, options)
 		call.granted().do("end")
 		result = call.next()
 		return done()
@@ -28,12 +28,16 @@ func isUnlock(r *http.Request) bool {
 func librarySpareLease(s *stage) {
 	c := s.client(nil)
 	var leases []string
-	s.lockUntil(c, "two locks have had the same lease", func() bool {
-		history, _ := s.read("locks").Value.(dict)["history"].([]any)
-		lease, _ := history[0].(dict)["session"].(string)
-		leases = append(leases, lease)
-		return slices.Index(leases, lease) < len(leases)-1
-	}).expect("result")
+	for _, options := range []named{nil, {"shared": true}, {"limit": 2}} {
+		first := len(leases)
+		s.lockUntil(c, options, "two locks have had the same lease", func() bool {
+			history, _ := s.read("locks").Value.(dict)["history"].([]any)
+			lease, _ := history[0].(dict)["session"].(string)
+			reused := slices.Contains(leases[first:], lease)
+			leases = append(leases, lease)
+			return reused
+		}).expect("result")
+	}
 
 	for _, lease := range leases {
 		s.awaitLeaseEnd(lease)
@@ -61,7 +65,7 @@ func libraryFailedUnlock(s *stage) {
 			loseResponse.Store(loses)
 		}
 		before.Store(&step)
-		return s.lockUntil(c, "a release is disturbed", func() bool { return before.Load() == nil })
+		return s.lockUntil(c, nil, "a release is disturbed", func() bool { return before.Load() == nil })
 	}
 	breakLock := func(r *http.Request) { s.force("DELETE", r.URL.RequestURI()+"&force") }
 	endLease := func(r *http.Request) { s.force("DELETE", "/v1/leases/"+r.Header.Get("Coord-Session")) }

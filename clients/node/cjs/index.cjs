@@ -544,9 +544,9 @@ var Lease = class extends Scope {
     if (this.users) this.users--;
     if (!this.users && this.cancelled) this.#inUse.cancel();
   }
-  /** Returns when closing gives up: one timeout after the first call. */
-  deadline() {
-    return this.#deadline ||= now() + this.transport.settings.timeout;
+  /** Returns when closing gives up: one timeout after the first call, or its shorter `limit`. */
+  deadline(limit = Infinity) {
+    return this.#deadline ||= now() + Math.min(limit, this.transport.settings.timeout);
   }
   close() {
     this.cancel();
@@ -1192,19 +1192,19 @@ var GrantLease = class extends Lease {
       ours(error);
       return false;
     }
-    return this.isEmpty(this, end);
+    return await this.countNodes(this, end) === 0;
   }
   /**
-   * Returns whether a member confirms that the lease has no nodes.
+   * Returns null if no member tells.
    * @param {import("./scope.js").Scope} scope @param {number} end
    */
-  async isEmpty(scope, end) {
+  async countNodes(scope, end) {
     const read = { method: "GET", target: this.path, headers: this.headers };
     try {
-      return !(await this.transport.call(scope, read, end)).nodes?.length;
+      return (await this.transport.call(scope, read, end)).nodes?.length ?? 0;
     } catch (error) {
       ours(error);
-      return false;
+      return null;
     }
   }
   /** Ends the wait for a grant. One that has arrived is still renewed. */
@@ -1594,15 +1594,21 @@ async function confirm(holder, held, check, end, release) {
 __name(confirm, "confirm");
 async function unlock(holder, held, check, end) {
   const { transport, requests, lease } = holder;
+  const exclusive = !(check.shared || check.slots);
+  if (!exclusive && await lease?.countNodes(requests, end) !== 1) {
+    await confirm(holder, held, check, end);
+    return false;
+  }
   held.finish();
   const request = { method: "DELETE", target: held.response.release, headers: lease?.headers };
   try {
-    await transport.send(requests, request, Math.min(PATIENCE, transport.settings.timeout));
+    await transport.send(requests, request, Math.min(PATIENCE, Math.max(end - now(), 100)));
+    return true;
   } catch (failure) {
-    await confirm(holder, held, check, end, ours(failure));
+    const error = ours(failure);
+    if (exclusive) await confirm(holder, held, check, end, error);
     return false;
   }
-  return !(check.shared || check.slots) || lease?.isEmpty(requests, end);
 }
 __name(unlock, "unlock");
 async function recordedEnd(holder, held, end) {
@@ -1856,6 +1862,7 @@ __name(endpoint, "endpoint");
 
 // src/spares.js
 var SOON = 250;
+var RELEASE_LIMIT = 1e3;
 var SpareLeases = class extends Scope {
   static {
     __name(this, "SpareLeases");
@@ -1883,12 +1890,18 @@ var SpareLeases = class extends Scope {
   keep(holder) {
     if (!holder.reusable) return;
     const lease = holder.giveUp();
-    const close = /* @__PURE__ */ __name(() => lease.close().finally(() => this.#leases.delete(lease)), "close");
-    this.#leases.set(lease, setTimeout(close, SOON));
+    const timer = setTimeout(() => this.#close(lease), SOON);
+    this.#leases.set(lease, timer);
+  }
+  /** The lease stays here meanwhile, so that `close` waits for it. @param {GrantLease} lease */
+  async #close(lease) {
+    clearTimeout(this.#leases.get(lease));
+    lease.deadline(RELEASE_LIMIT);
+    await lease.close();
+    this.#leases.delete(lease);
   }
   async close() {
-    for (const timer of this.#leases.values()) clearTimeout(timer);
-    await Promise.all([...this.#leases.keys()].map((lease) => lease.close()));
+    await Promise.all([...this.#leases.keys()].map((lease) => this.#close(lease)));
     await super.close();
   }
 };

@@ -1,4 +1,5 @@
 // Finds out whether a lock or term was still held when its block ended.
+import { now } from "./clock.js";
 import { ours, problems } from "./errors.js";
 import { PATIENCE } from "./transport.js";
 import { merged, toJson } from "./values.js";
@@ -41,18 +42,25 @@ export async function confirm(holder, held, check, end, release) {
  */
 export async function unlock(holder, held, check, end) {
   const { transport, requests, lease } = holder;
-  held.finish(); // for work that the block has left behind
-  const request = { method: "DELETE", target: held.response.release, headers: lease?.headers };
-  try {
-    await transport.send(requests, request, Math.min(PATIENCE, transport.settings.timeout));
-  } catch (failure) {
-    await confirm(holder, held, check, end, ours(failure));
+
+  // A lock with several holders also grants a proxy's copy of the request, and its history can be
+  // too short for one block. A read of the lease replaces its check, and finds such a copy.
+  const exclusive = !(check.shared || check.slots);
+  if (!exclusive && (await lease?.countNodes(requests, end)) !== 1) {
+    await confirm(holder, held, check, end);
     return false;
   }
 
-  // A proxy may have sent the request for the lock twice. An exclusive lock refuses the copy, but
-  // the others grant it too.
-  return !(check.shared || check.slots) || lease?.isEmpty(requests, end);
+  held.finish(); // for work that the block has left behind
+  const request = { method: "DELETE", target: held.response.release, headers: lease?.headers };
+  try {
+    await transport.send(requests, request, Math.min(PATIENCE, Math.max(end - now(), 100)));
+    return true;
+  } catch (failure) {
+    const error = ours(failure);
+    if (exclusive) await confirm(holder, held, check, end, error);
+    return false;
+  }
 }
 
 /**

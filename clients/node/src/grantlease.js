@@ -89,20 +89,20 @@ export class GrantLease extends Lease {
       ours(error);
       return false; // the release reports any trouble that lasts
     }
-    return this.isEmpty(this, end);
+    return (await this.countNodes(this, end)) === 0;
   }
 
   /**
-   * Returns whether a member confirms that the lease has no nodes.
+   * Returns null if no member tells.
    * @param {import("./scope.js").Scope} scope @param {number} end
    */
-  async isEmpty(scope, end) {
+  async countNodes(scope, end) {
     const read = { method: "GET", target: this.path, headers: this.headers };
     try {
-      return !(await this.transport.call(scope, read, end)).nodes?.length;
+      return (await this.transport.call(scope, read, end)).nodes?.length ?? 0;
     } catch (error) {
       ours(error);
-      return false;
+      return null;
     }
   }
 

@@ -45,9 +45,9 @@ export class Lease extends Scope {
     if (!this.users && this.cancelled) this.#inUse.cancel();
   }
 
-  /** Returns when closing gives up: one timeout after the first call. */
-  deadline() {
-    return (this.#deadline ||= now() + this.transport.settings.timeout);
+  /** Returns when closing gives up: one timeout after the first call, or its shorter `limit`. */
+  deadline(limit = Infinity) {
+    return (this.#deadline ||= now() + Math.min(limit, this.transport.settings.timeout));
   }
 
   close() {

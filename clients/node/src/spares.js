@@ -7,6 +7,7 @@ import { Scope } from "./scope.js";
 
 // From the end of one lock to the start of the next. A spare lease delays an exit by that much.
 const SOON = 250;
+const RELEASE_LIMIT = 1000; // an empty lease isn't worth a longer delay of an exit or a close
 
 /** The empty leases of a client. A lease has one holder, or is here. */
 export class SpareLeases extends Scope {
@@ -38,13 +39,20 @@ export class SpareLeases extends Scope {
     if (!holder.reusable) return;
 
     const lease = holder.giveUp();
-    const close = () => lease.close().finally(() => this.#leases.delete(lease));
-    this.#leases.set(lease, setTimeout(close, SOON));
+    const timer = setTimeout(() => this.#close(lease), SOON);
+    this.#leases.set(lease, timer);
+  }
+
+  /** The lease stays here meanwhile, so that `close` waits for it. @param {GrantLease} lease */
+  async #close(lease) {
+    clearTimeout(this.#leases.get(lease));
+    lease.deadline(RELEASE_LIMIT);
+    await lease.close();
+    this.#leases.delete(lease);
   }
 
   async close() {
-    for (const timer of this.#leases.values()) clearTimeout(timer);
-    await Promise.all([...this.#leases.keys()].map((lease) => lease.close()));
+    await Promise.all([...this.#leases.keys()].map((lease) => this.#close(lease)));
     await super.close();
   }
 }

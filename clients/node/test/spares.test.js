@@ -1,6 +1,6 @@
 import { deepEqual, equal, match, rejects, throws } from "node:assert/strict";
 import { test } from "node:test";
-import { SILENCE, block, fake, sleep, timers } from "./fake.js";
+import { SILENCE, block, fake, sleep, time, timers } from "./fake.js";
 
 const UNLOCK = "DELETE /end";
 
@@ -51,6 +51,14 @@ test("a spare lease closes itself, and leaves no timer that would delay an exit"
   deepEqual([open(), timers.size], [[], 0]);
 });
 
+test("in an outage, a spare lease delays a close by a second", async () => {
+  const respond = (route) => (route.startsWith("DELETE /v1/leases") ? SILENCE : null);
+  const { client, cycle } = await afterALock(respond);
+  await cycle();
+  await client.close();
+  deepEqual([time, timers.size], [1000, 0]);
+});
+
 test("an old lease isn't reused", async () => {
   const { client, cycle } = await afterALock();
   await cycle();
@@ -84,7 +92,7 @@ test("a grant is lost before its release, and its signal spares the next holder"
 });
 
 test("a failed block, or the copy of a shared grant, closes the lease", async () => {
-  const respond = (route) => (route.startsWith("GET") ? { nodes: ["/locks/a/copy"] } : null);
+  const respond = (route) => (route.startsWith("GET") ? { nodes: ["own", "copy"] } : null);
   const { client, cycle, open } = await afterALock(respond);
   await cycle();
   await rejects(client.lock("a", () => Promise.reject(new RangeError())), RangeError);
@@ -92,6 +100,18 @@ test("a failed block, or the copy of a shared grant, closes the lease", async ()
     await cycle(options);
     deepEqual(open(), []);
   }
+});
+
+test("a shared lock needs no record", async () => {
+  const nodes = ["own"];
+  const { cycle, open } = await afterALock((route) => {
+    if (route === "POST /v1/txn") return { code: "stale_token", outcome: "decided" };
+    return route === UNLOCK ? { code: "not_holder", outcome: "decided" } : { nodes };
+  });
+  await cycle({ shared: true });
+  nodes.pop();
+  await rejects(cycle({ shared: true }), { name: "GrantLostError" });
+  deepEqual(open(), []);
 });
 
 test("without a record, a refused release is a loss, and a silent one a warning", async () => {

@@ -10,8 +10,10 @@ import weakref
 
 from ._errors import CoordError, log
 from ._grantlease import GrantLease
-from ._holder import EXIT_TIMEOUT, Holder
+from ._holder import Holder
 from ._transport import Transport
+
+EXIT_TIMEOUT = 2.0  # seconds for the releases, so that an outage hardly delays a script
 
 transports: weakref.WeakSet[Transport] = weakref.WeakSet()  # of all clients
 

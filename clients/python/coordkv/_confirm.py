@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import time
 from contextlib import suppress
 
 from ._errors import CoordError, log
@@ -38,18 +39,23 @@ def confirm(
 
 def unlock(holder: Holder[Grant], grant: Grant, check: Json, end: float) -> bool:
     """Like `confirm`, but releases the lock instead. Returns whether that has emptied its lease."""
+    # A lock with several holders also grants a proxy's copy of the request, and its history can be
+    # too short for one block. A read of the lease replaces its check, and finds such a copy.
+    exclusive = not (check["shared"] or check["slots"])
+    if not exclusive and holder.lease.count_nodes(end) != 1:
+        confirm(holder, grant, check, end)
+        return False
+
     grant._loss.happen("closed", "its block has ended")  # for threads that it has left behind
     request = Request("DELETE", grant._response["release"], None, holder.lease.headers)
     try:
-        holder.transport.send(holder, request, min(PATIENCE, holder.transport.timeout))
+        holder.transport.send(holder, request, min(PATIENCE, max(end - time.monotonic(), 0.1)))
+        return True
     except CoordError as error:
         failure = error
-    else:
-        # A proxy may have sent the request for the lock twice. An exclusive lock refuses the copy,
-        # but the others grant it too.
-        return not (check["shared"] or check["slots"]) or holder.lease.is_empty(end)
 
-    confirm(holder, grant, check, end, failure)
+    if exclusive:
+        confirm(holder, grant, check, end, failure)
     return False
 
 

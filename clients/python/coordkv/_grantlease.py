@@ -83,15 +83,15 @@ class GrantLease(Lease):
             self.transport.call(self, renew, end)
         except CoordError:
             return False  # the release reports any trouble that lasts
-        return self.is_empty(end)
+        return self.count_nodes(end) == 0
 
-    def is_empty(self, end: float) -> bool:
-        """Returns whether a member confirms that the lease has no nodes."""
+    def count_nodes(self, end: float) -> int | None:
+        """Returns None if no member tells."""
         read = Request("GET", self.path, None, self.headers)
         try:
-            return not self.transport.call(self, read, end).get("nodes")
+            return len(self.transport.call(self, read, end).get("nodes") or ())
         except CoordError:
-            return False
+            return None
 
     def reusable(self) -> bool:
         """Only a young lease serves another lock. It needs no keep-alive in between, and it is too
@@ -149,15 +149,17 @@ class GrantLease(Lease):
         self.transport.send(self.renewals, request, patience)
         return sent + VALID * self.ttl
 
+    def _has_holder(self) -> bool:
+        """A renewal must not wait for the mutex, which a signal handler can keep for long."""
+        if self.wanted:
+            return True
+        with self.mutex:  # a holder may be taking it; afterwards it is too old for that
+            return self.wanted
+
     def _tend(self) -> None:
         failures, probed = 0, 0.0
         due = time.monotonic() + RENEW_EVERY
-        while not self.renewals.cancelled.wait(due - time.monotonic()):
-            with self.mutex:  # or a holder could take a spare lease while it ends
-                if not self.wanted:
-                    self.end()
-                    break
-
+        while not self.renewals.cancelled.wait(due - time.monotonic()) and self._has_holder():
             due = time.monotonic() + RENEW_EVERY
             held, waiting = self.held, self._waiting
             patience = PATIENCE + failures / 2
@@ -185,6 +187,8 @@ class GrantLease(Lease):
                     held._loss.happen(error.code, error.args[1])
                     held._loss.deadline = -math.inf
 
+        if not self.renewals.cancelled.is_set():  # it is spare, or a release was interrupted
+            self.end()
         if self._answered:
             self._answered.wait((self._claimed_at or -math.inf) + LINGER - time.monotonic())
             self._asking.cancel()

@@ -17,7 +17,6 @@ from ._transport import PATIENCE, Request, Transport
 from ._values import Json, url
 
 TAKEN = ("lock_held", "node_exists", "no_space", "quota_exceeded")
-EXIT_TIMEOUT = 2.0  # seconds for the releases at an exit, so that an outage hardly delays a script
 OVERDUE = (
     "coord: skipping %s: %s has been running it since %s, longer than its period; "
     "if it hangs, stop it with: coord rm %s"

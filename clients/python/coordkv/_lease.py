@@ -23,6 +23,7 @@ class Lease(Scope):
     """Each lease closes itself, so all close at once, and no signal interrupts a release."""
 
     released = False
+    release_limit = math.inf  # seconds, if its release deserves less than the client's timeout
     _optional = False  # as in a Request
     _thread: threading.Thread | None = None
 
@@ -43,7 +44,7 @@ class Lease(Scope):
     def start(self, tend: Callable[[], None]) -> None:
         def run() -> None:
             tend()
-            self.release(time.monotonic() + self.transport.timeout)
+            self.release(time.monotonic() + min(self.release_limit, self.transport.timeout))
 
         thread = threading.Thread(target=run, name="coordkv lease", daemon=True)
         thread.start()

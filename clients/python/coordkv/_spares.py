@@ -5,14 +5,25 @@ from __future__ import annotations
 import math
 import sys
 import time
-import weakref
 
 from ._grant import Grant
 from ._grantlease import GrantLease
-from ._holder import EXIT_TIMEOUT, Holder
+from ._holder import Holder
 from ._scope import Scope
 
 SOON = 0.25  # seconds from the end of one lock to the start of the next
+RELEASE_LIMIT = 1.0  # seconds; an empty lease isn't worth a longer delay of an exit or a close
+
+
+def _skips_atexit() -> bool:
+    """multiprocessing ends a forked child with os._exit, and a daemon with SIGTERM."""
+    module = sys.modules.get("multiprocessing")
+    try:
+        if not (module and module.parent_process()):
+            return False
+        return bool(module.current_process().daemon or module.get_start_method() != "spawn")
+    except AttributeError:  # another thread is importing it, so this isn't its child
+        return False
 
 
 class SpareLeases:
@@ -26,11 +37,10 @@ class SpareLeases:
         self._root = root
         self._leases: list[GrantLease] = []  # some may have been closed
         self._last_end = -math.inf
-        self._minds_exit = False
 
     def in_demand(self) -> bool:
         """A lone lock saves nothing, and a sudden exit would leave its lease to expire."""
-        return time.monotonic() - self._last_end < SOON
+        return time.monotonic() - self._last_end < SOON and not _skips_atexit()
 
     def note_end(self) -> None:
         self._last_end = time.monotonic()
@@ -42,35 +52,16 @@ class SpareLeases:
             while self._leases:
                 lease = self._leases.pop()
                 if lease.reusable():
+                    lease.release_limit = math.inf
                     lease.move(holder)
                     holder.take(lease)
                     return
 
     def keep(self, holder: Holder[Grant]) -> None:
         """Takes the lease of a holder whose release a member has confirmed."""
-        self._mind_exit()
         with self._root.mutex:
             if holder.lease.reusable():
                 lease = holder.give_up()
+                lease.release_limit = RELEASE_LIMIT
                 lease.move(self._root)
                 self._leases.append(lease)
-
-    def _mind_exit(self) -> None:
-        """A child of multiprocessing runs only that module's exit handlers, not those of atexit."""
-        if not self._minds_exit and (util := sys.modules.get("multiprocessing.util")):
-            self._minds_exit = True
-            util.Finalize(self, self._close, [weakref.ref(self)], exitpriority=0)
-
-    @staticmethod
-    def _close(reference: weakref.ref[SpareLeases]) -> None:
-        if not (spares := reference()):  # its client is garbage, and a collection mustn't wait
-            return
-
-        with spares._root.mutex:
-            leases = [lease for lease in spares._root.below(GrantLease) if not lease.wanted]
-            for lease in leases:
-                lease.cancel()
-
-        end = time.monotonic() + EXIT_TIMEOUT
-        for lease in leases:
-            lease.join(end)

@@ -30,6 +30,7 @@ def exit_stack(lock):
 
 class BlocksTest(FakeCluster):
     def test_each_block_of_a_shared_object_ends_its_own_grant(self):
+        self.patch(mock.patch("coordkv._spares.SOON", 0))  # so each block closes its lease
         lock = self.client.lock("l", limit=3)
         for form in [with_statement, exit_stack]:
             blocks = [form(lock) for _ in range(3)]

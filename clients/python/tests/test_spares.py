@@ -1,10 +1,8 @@
 import asyncio
+import itertools
 import math
-import multiprocessing
-import os
 import threading
 import time
-import warnings
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
@@ -21,7 +19,6 @@ class SparesTest(FakeCluster):
 
     def setUp(self):
         super().setUp()
-        self.owned = []
         self.patch(mock.patch("coordkv._spares.SOON", 1000))
         self.patch(mock.patch("coordkv._grantlease.RENEW_EVERY", 1000))
         self.cycle()
@@ -102,10 +99,18 @@ class SparesTest(FakeCluster):
         self.assertEqual(self.leases, set())
 
     def test_lease_with_the_copy_of_a_shared_grant_is_closed(self):
-        self.owned = ["/locks/l/copy"]
+        self.owned = ["/locks/l/own", "/locks/l/copy"]
         for options in [{"shared": True}, {"limit": 2}]:
             self.cycle(**options)
             self.assertEqual(self.leases, set())
+
+    def test_shared_lock_needs_no_record(self):
+        self.failures["/item/release"] = iter([coordkv.CoordError("not_holder", "")])
+        self.failures["/v1/txn"] = itertools.repeat(coordkv.CoordError("stale_token", ""))
+        self.cycle(shared=True)
+        self.owned = []
+        self.assertRaises(coordkv.GrantLostError, self.cycle, shared=True)
+        self.assertEqual(self.leases, set())
 
     def test_terms_have_their_own_leases(self):
         self.cycle()
@@ -141,20 +146,44 @@ class SparesTest(FakeCluster):
                 _closing._release_at_exit()
         self.assertEqual(self.leases, set())
 
-    def test_child_of_multiprocessing_has_its_own_leases_and_closes_them(self):
-        def child():
-            def report(code):
-                results.put((tokens, self.leases))
-                real_exit(code)
-
-            tokens = [self.cycle() for _ in range(3)]
-            real_exit, os._exit = os._exit, report
-
+    def test_outage_ends_the_close_of_a_spare_lease_early(self):
         self.cycle()
-        context = multiprocessing.get_context("fork")
-        results = context.SimpleQueue()
-        with mock.patch("coordkv._spares.EXIT_TIMEOUT", math.inf), warnings.catch_warnings():
-            warnings.simplefilter("ignore", DeprecationWarning)  # of a fork beside threads
-            context.Process(target=child).start()
-        self.assertEqual(results.get(), ([3, 4, 4], {2}))
-        self.assertEqual(self.cycle(), 2)
+        self.failures["/v1/leases"] = itertools.repeat(unreachable("down"))
+        with mock.patch("time.monotonic", lambda: len(self.requests("/v1/leases/2"))):
+            with self.assertLogs("coordkv"):
+                self.client.close()
+        self.assertEqual(len(self.requests("/v1/leases/2")), 1)
+
+    def test_forked_child_has_its_own_leases(self):
+        self.cycle()
+        with mock.patch("os.getpid", return_value=-1):
+            self.assertEqual([self.cycle() for _ in range(3)], [3, 4, 4])
+            self.client.close()
+        self.assertEqual((self.leases, self.cycle()), ({2}, 2))
+
+    def test_child_that_skips_atexit_keeps_no_lease(self):
+        self.patch(mock.patch("multiprocessing.parent_process"))
+        current = self.patch(mock.patch("multiprocessing.current_process"))()
+        for method, current.daemon, kept in [
+            ("fork", False, 0),
+            ("forkserver", False, 0),
+            ("spawn", True, 0),
+            ("spawn", False, 1),
+        ]:
+            with mock.patch("multiprocessing.get_start_method", return_value=method):
+                self.cycle()
+            self.assertEqual(len(self.leases), kept)
+
+    def test_renewals_go_on_while_another_thread_has_the_mutex(self):
+        def renewals():
+            renewed.set()
+            yield from itertools.repeat(None)
+
+        renewed = threading.Event()
+        self.failures["/renew"] = iter([])  # so that the dict doesn't grow during a request
+        with mock.patch("coordkv._grantlease.RENEW_EVERY", 0.01):
+            with self.client.lock("l") as grant, grant._scope.mutex:
+                for _ in range(2):  # the first one may have been under way
+                    renewed.clear()
+                    self.failures["/renew"] = renewals()
+                    self.assertTrue(renewed.wait(60))
