@@ -1595,7 +1595,7 @@ __name(confirm, "confirm");
 async function unlock(holder, held, check, end) {
   const { transport, requests, lease } = holder;
   const exclusive = !(check.shared || check.slots);
-  if (!exclusive && await lease?.countNodes(requests, end) !== 1) {
+  if (!exclusive && await lease?.countNodes(requests, Math.min(end, now() + PATIENCE)) !== 1) {
     await confirm(holder, held, check, end);
     return false;
   }
@@ -1862,7 +1862,7 @@ __name(endpoint, "endpoint");
 
 // src/spares.js
 var SOON = 250;
-var RELEASE_LIMIT = 1e3;
+var RELEASE_LIMIT = PATIENCE + 1e3;
 var SpareLeases = class extends Scope {
   static {
     __name(this, "SpareLeases");

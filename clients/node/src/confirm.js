@@ -46,7 +46,7 @@ export async function unlock(holder, held, check, end) {
   // A lock with several holders also grants a proxy's copy of the request, and its history can be
   // too short for one block. A read of the lease replaces its check, and finds such a copy.
   const exclusive = !(check.shared || check.slots);
-  if (!exclusive && (await lease?.countNodes(requests, end)) !== 1) {
+  if (!exclusive && (await lease?.countNodes(requests, Math.min(end, now() + PATIENCE))) !== 1) {
     await confirm(holder, held, check, end);
     return false;
   }

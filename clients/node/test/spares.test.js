@@ -51,12 +51,12 @@ test("a spare lease closes itself, and leaves no timer that would delay an exit"
   deepEqual([open(), timers.size], [[], 0]);
 });
 
-test("in an outage, a spare lease delays a close by a second", async () => {
+test("in an outage, a spare lease delays a close by 3 s, and tries two members", async () => {
   const respond = (route) => (route.startsWith("DELETE /v1/leases") ? SILENCE : null);
-  const { client, cycle } = await afterALock(respond);
+  const { client, cycle, times } = await afterALock(respond);
   await cycle();
   await client.close();
-  deepEqual([time, timers.size], [1000, 0]);
+  deepEqual([time, times("DELETE /v1/leases/2"), timers.size], [3000, [0, 2000], 0]);
 });
 
 test("an old lease isn't reused", async () => {

@@ -42,7 +42,7 @@ def unlock(holder: Holder[Grant], grant: Grant, check: Json, end: float) -> bool
     # A lock with several holders also grants a proxy's copy of the request, and its history can be
     # too short for one block. A read of the lease replaces its check, and finds such a copy.
     exclusive = not (check["shared"] or check["slots"])
-    if not exclusive and holder.lease.count_nodes(end) != 1:
+    if not exclusive and holder.lease.count_nodes(min(end, time.monotonic() + PATIENCE)) != 1:
         confirm(holder, grant, check, end)
         return False
 

@@ -10,9 +10,12 @@ from ._grant import Grant
 from ._grantlease import GrantLease
 from ._holder import Holder
 from ._scope import Scope
+from ._transport import PATIENCE
 
 SOON = 0.25  # seconds from the end of one lock to the start of the next
-RELEASE_LIMIT = 1.0  # seconds; an empty lease isn't worth a longer delay of an exit or a close
+
+# An empty lease gets past one silent member, but isn't worth a longer delay of a close.
+RELEASE_LIMIT = PATIENCE + 1
 
 
 def _skips_atexit() -> bool:

@@ -152,7 +152,7 @@ class SparesTest(FakeCluster):
         with mock.patch("time.monotonic", lambda: len(self.requests("/v1/leases/2"))):
             with self.assertLogs("coordkv"):
                 self.client.close()
-        self.assertEqual(len(self.requests("/v1/leases/2")), 1)
+        self.assertEqual(len(self.requests("/v1/leases/2")), 3)
 
     def test_forked_child_has_its_own_leases(self):
         self.cycle()
