@@ -47,7 +47,7 @@ func (b *bench) crash(name string) error {
 	return nil
 }
 
-// timeRestart kills a server with many nodes, and returns the time from its start to its first read.
+// timeRestart kills a server with many nodes, and returns the time from start to first read.
 func (b *bench) timeRestart(s *server) (time.Duration, error) {
 	s.kill(0)
 	start, reader := time.Now(), retrying{to: s.system}

@@ -57,8 +57,8 @@ func (s *nodeStore) Get(path string) (*node, bool) {
 // prefetchFrom is the size from which a table no longer fits into the processor's caches.
 const prefetchFrom = 1 << 15
 
-// prefetch loads the nodes that the requests set into the processor's cache. One by one, waiting for
-// the memory would be 40 % of a set in a large tree, and so of the replay of a log.
+// prefetch loads the nodes that the requests set into the processor's cache. One by one, waiting
+// for the memory would be 40 % of a set in a large tree, and so of the replay of a log.
 func (s *nodeStore) prefetch(requests []*op.Request) {
 	if len(requests) < 2 || s.table.Len() < prefetchFrom {
 		return

@@ -320,7 +320,7 @@ func TestLoadingPackedLeavesAllocatesLittle(t *testing.T) {
 	}
 }
 
-// The look-up ahead of a batch sees paths that no check has passed, and nodes that the batch changes.
+// The look-up ahead of a batch sees unchecked paths, and nodes that the batch changes.
 func TestSetsInPrefetchedTable(t *testing.T) {
 	m, paths := populate(t, prefetchFrom)
 	b := &op.Batch{Requests: []*op.Request{{Op: &op.Delete{Path: paths[0], If: op.Always}}}}

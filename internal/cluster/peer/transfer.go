@@ -121,7 +121,7 @@ func (t *Transfer) offer(max int64) error {
 		return fmt.Errorf("peer: a snapshot has %d bytes (limit %d)", t.Size, max)
 	}
 	t.Header = d.rest
-	t.frames.buf = make([]byte, 8+min(chunkSize, t.Size)) // Read copies a chunk before it takes the next
+	t.frames.buf = make([]byte, 8+min(chunkSize, t.Size)) // Read copies each chunk before the next
 	return nil
 }
 

@@ -59,8 +59,8 @@ type File interface {
 	Deleted() bool
 	// Uncache asks the kernel to drop its copy of the file, so that the next read comes from the disk.
 	Uncache()
-	// StartWriteback asks the kernel to begin writing the file to the disk. It makes nothing durable,
-	// and leaves errors to the next Sync.
+	// StartWriteback asks the kernel to begin writing the file to the disk. It makes nothing
+	// durable, and leaves errors to the next Sync.
 	StartWriteback()
 }
 
