@@ -375,18 +375,20 @@ func TestTerminalInteractiveShell(t *testing.T) {
 	t.Parallel()
 	c := startSteadyCluster(t, 1)
 
-	s := startTerminalScene(t, c, "bash", "%s", "coord lock a --ttl 2m -- env PROMPT_COMMAND='echo inner $? >&3' bash --norc --noediting -i")
-	s.await("inner")
+	s := startTerminalScene(t, c, "bash", "%s", "coord lock a --ttl 2m -- env PROMPT_COMMAND='echo inner $$ >&3' bash --norc --noediting -i")
+	shell := s.pid("inner")
 
-	// A forwarded signal makes the supervisor look at the shell, as it does once a second.
-	s.press(fmt.Sprintf("trap 'kill $!' USR2; sleep 1000 & kill -USR2 %d; wait; echo looked >&3\n", s.pid("command")))
+	// A forwarded signal makes the supervisor look at the shell, as it does once a second. The trap
+	// ends the first wait. The second reaps sleep, whose SIGCHLD would wake the shell later.
+	s.press(fmt.Sprintf("trap 'kill -KILL $!' USR2; sleep 1000 & kill -USR2 %d; wait; wait; echo looked >&3\n", s.pid("command")))
 	s.await("looked")
 	delete(s.seen, "inner")
 	s.await("inner")
 	delete(s.seen, "inner")
-	s.until("the shell reads", func() bool {
-		return strings.HasSuffix(s.screen.String(), "# ") || strings.HasSuffix(s.screen.String(), "$ ")
-	})
+
+	// The prompt on the screen isn't enough. If the signal comes just before bash begins to read,
+	// bash handles it only after the next line.
+	s.until("the shell reads", func() bool { return testenv.ProcessState(shell) == "S" })
 	s.press("\x03")
 	s.await("inner")
 

@@ -147,7 +147,7 @@ func (s *terminalScene) await(event string) string {
 	}
 }
 
-// pid returns the process id of "script", "command", "job" or "work".
+// pid returns the process id that an event reports, such as "script", "command", "job" or "work".
 func (s *terminalScene) pid(name string) int {
 	s.t.Helper()
 	word, _, _ := strings.Cut(s.await(name), " ")
