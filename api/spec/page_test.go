@@ -80,19 +80,19 @@ var explained = map[string]string{
 	"POST /v1/cluster/level":                   "[The state version](upgrading.md#the-state-version). If a member runs an older release, the error is `precondition_failed`",
 	"PUT /v1/config/{id}":                      "[Application configuration](app-config.md#with-curl)",
 	"POST /v1/elections/{id}":                  held,
-	"POST /v1/elections/{id}/transfer":         "[Transfers](guarantees.md#transfers)",
+	"POST /v1/elections/{id}/transfer":         "[Transfers](lock-rules.md#transfers)",
 	"GET /v1/export/{path}":                    "[Export](export.md#export)",
 	"POST /v1/fence/{id}":                      "[Ask a fence register](outside-resources.md#ask-a-fence-register). A lower token gets `stale_token`",
 	"PUT /v1/groups/{id}/members/{member}":     held,
-	"POST /v1/locks/{id}":                      held + " and [Waiters](guarantees.md#waiters)",
-	"DELETE /v1/locks/{id}":                    "[Renewing and releasing](guarantees.md#renewing-and-releasing). `force` needs the permission to delete in the lock's directory",
+	"POST /v1/locks/{id}":                      held + " and [Waiters](lock-rules.md#waiters)",
+	"DELETE /v1/locks/{id}":                    "[Renewing and releasing](api-rules.md#renewing-and-releasing). `force` needs the permission to delete in the lock's directory",
 	"POST /v1/once/{id}":                       "[Cron jobs](cron.md#with-curl). The status is 201 if the run has begun",
 	"POST /v1/queues/{id}/receive":             "[Work queues](queues.md#with-curl) and " + held,
 	"PUT /v1/services/{name}/instances/{id}":   "[Service discovery](discovery.md#with-curl) and " + held,
-	"PATCH /v1/services/{name}/instances/{id}": "[Overrides of the status](guarantees.md#overrides-of-the-status)",
+	"PATCH /v1/services/{name}/instances/{id}": "[Overrides of the status](discovery-rules.md#overrides-of-the-status)",
 }
 
-const held = "[Recipes over HTTP](guarantees.md#recipes-over-http)"
+const held = "[Recipes over HTTP](api-rules.md#recipes-over-http)"
 
 func readBy(command string) string {
 	return "`" + command + "` reads this object. `/openapi.json` has its fields."

@@ -280,7 +280,7 @@ in the election. The new leader then begins at once, while the old one is still 
 			// A member of an earlier release doesn't say whether it has used force.
 			a.Note("%s is the next leader; see %s", command.Plain(in.To), command.Proposal("elections show", args[0]))
 			if out.Forced {
-				a.Note("the transfer was forced, so both leaders may work until the old one has noticed; see %s", manual.Ref("docs/guarantees.md#transfers"))
+				a.Note("the transfer was forced, so both leaders may work until the old one has noticed; see %s", manual.Ref("docs/lock-rules.md#transfers"))
 			}
 			return nil
 		}),
