@@ -69,6 +69,7 @@ func (c *call) checkKey(key *op.Key, o op.Op) error {
 	return c.s.guard.CheckKey(&c.who, key, o)
 }
 
+// loopPause holds a client that repeats a refused request at once to four requests a second.
 const loopPause = 250 * time.Millisecond
 
 // slowLoop delays an error, in case the client repeats its request at once.

@@ -24,10 +24,10 @@ type group []*lane
 // The limits of the lanes in a group. A scan can need a segment in memory for each lane that took
 // records at the same time.
 const (
-	ownLanes   = 24 // with a share of their own
-	deepLanes  = 16 // then only the first two levels of the tree get a share
-	openGuests = 8  // that take records
-	maxLanes   = 128
+	ownLanes   = 24  // with a share of their own: the root and 23 subtrees
+	deepLanes  = 16  // then only the first two levels of the tree get a share, so deep subtrees can't take all
+	openGuests = 8   // that take records
+	maxLanes   = 128 // including closed ones, which still take memory and a place in the index
 )
 
 // hashName returns the name at the start of a relative path, and its hash by FNV-1a.

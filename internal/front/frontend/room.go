@@ -64,11 +64,14 @@ func (p *Pool) grantLocked(r *Room) bool {
 	return true
 }
 
+// overdueAfter is how long a frozen reader's room delays the other requests of its client. A
+// healthy reader has normally taken its response by then.
 const overdueAfter = time.Second
 
 // leaveShare makes the room overdue, or tries again later. Two bounds keep a burst of slow readers
 // within memory: overdue rooms fit into the size of Answers, and the unread responses leave space
-// for a full pool of new rooms below the limit of Overdraw.
+// for a full pool of new rooms below the limit of Overdraw. That is twice and three times
+// max-answer-memory.
 func (r *Room) leaveShare() {
 	p, answers := r.f.Rooms, r.f.Answers.Usage()
 	p.mu.Lock()
