@@ -73,8 +73,9 @@ func writeManPages(dir string, root *cobra.Command) error {
 	return errors.Join(errs...)
 }
 
-// writeMarkdown writes all commands as one page. Each section has the whole help, even where that
-// repeats another section or a guide, because a reader looks up one command and needs its warnings.
+// writeMarkdown writes all commands as one page. Apart from [programHelp], each section has the
+// whole help, even where that repeats another section or a guide, because a reader looks up one
+// command and needs its warnings.
 func writeMarkdown(w io.Writer, root *cobra.Command) error {
 	m := &markdown{}
 	m.printf("# Commands (CLI)\n\n<!-- written by: go test ./internal/cli -run TestMarkdown -update -->\n\n")
@@ -92,7 +93,7 @@ func writeMarkdown(w io.Writer, root *cobra.Command) error {
 		m.printf("| %s | %s |\n", g.title, strings.Join(links, ", "))
 	}
 	m.globalFlags(root)
-	m.programs(root)
+	m.programs()
 	visit(root, func(c *cobra.Command) {
 		if c != root {
 			m.command(c)
@@ -134,15 +135,27 @@ func (m *markdown) globalFlags(root *cobra.Command) {
 	})
 }
 
-// programHelp matches the paragraphs that the commands that run a program share.
-var programHelp = regexp.MustCompile(`(?s)The program runs without a shell, in its own.*?may change\),`)
+// programHelp matches the paragraphs that the commands that run a program share. Its group is what
+// the command holds, such as "the lock".
+var programHelp = regexp.MustCompile(strings.Replace(regexp.QuoteMeta(command.WrapperEnv), `%\[1\]s`, "(.+)", 1))
 
-// programs writes those paragraphs as a section, to which the guides of all recipes link.
-func (m *markdown) programs(root *cobra.Command) {
+// programLink replaces those paragraphs in the section of a command, and keeps their warning.
+const programLink = `
+If $1 is lost, the program is stopped. By then, another client may already have taken its place.
+Only writes with the fencing token are always safe.
+
+[Running a program](#running-a-program) has the signals and the common variables. The program's environment also has:
+`
+
+// programs writes those paragraphs as a section.
+func (m *markdown) programs() {
+	shared := strings.TrimSuffix(fmt.Sprintf(command.WrapperEnv, "the lock"), ":\n")
+
 	m.printf("\n## Running a program\n\n")
-	m.printf("This applies to `coord lock`, and to the commands that run a program while they hold a leadership, an item or the like.\n\n")
-	m.printf("%s and the variables that the command lists.\n", programHelp.FindString(subcommand(root, "lock").Long))
+	m.printf("This applies to `coord lock`, and to the commands that run a program while they hold a leadership, an item or the like.\n")
+	m.printf("%s the variables that the command lists.\n", shared)
 	m.printf("\nThe command ends with the exit code of the program, or with [123 and above](errors.md#exit-codes).\n")
+	m.printf("[Signals and terminals](signals.md) has the exact rules for interrupts, daemons and Ctrl-C.\n")
 }
 
 // guides maps top-level commands to the pages that show how to use them.
@@ -161,7 +174,8 @@ func (m *markdown) command(c *cobra.Command) {
 		m.printf("\n`%s`\n", usage)
 	}
 
-	m.printf("\n%s\n", fenced(strings.TrimSpace(cmp.Or(c.Long, c.Short+"."))))
+	help := programHelp.ReplaceAllString(cmp.Or(c.Long, c.Short+"."), programLink)
+	m.printf("\n%s\n", fenced(strings.TrimSpace(help)))
 	if page := guides[c.Name()]; page != "" && c.Parent() == c.Root() {
 		m.printf("\nSee also [the guide](%s.md).\n", page)
 	}

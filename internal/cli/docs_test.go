@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -44,7 +45,8 @@ func TestManPages(t *testing.T) {
 }
 
 // TestReferenceHasWholeHelp: a command's section of the manual has each line of its description
-// and its examples, and the meaning of each of its own flags.
+// and its examples, and the meaning of each of its own flags. It links to the paragraphs on running
+// a program instead of repeating them.
 func TestReferenceHasWholeHelp(t *testing.T) {
 	visit(newRoot(command.Stdio{}), func(c *cobra.Command) {
 		if !c.HasParent() {
@@ -57,7 +59,8 @@ func TestReferenceHasWholeHelp(t *testing.T) {
 		}
 		text = strings.ReplaceAll(text, `\|`, "|")
 
-		want := strings.Split(cmp.Or(c.Long, c.Short)+"\n"+c.Example, "\n")
+		help := programHelp.ReplaceAllString(cmp.Or(c.Long, c.Short), "\n(#running-a-program)\n$1 is lost\n")
+		want := strings.Split(help+"\n"+c.Example, "\n")
 		own, _ := splitFlags(c)
 		for _, set := range own {
 			set.VisitAll(func(f *pflag.Flag) { want = append(want, "`--"+f.Name+"`: "+f.Usage) })
@@ -69,4 +72,17 @@ func TestReferenceHasWholeHelp(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestReferenceSharesProgramHelp: only "Running a program" has the paragraphs that commands share.
+func TestReferenceSharesProgramHelp(t *testing.T) {
+	page := execute(t.Context(), "", "docs", "markdown").out
+	shared, _ := section(page, "running-a-program")
+
+	help := strings.Trim(fmt.Sprintf(command.WrapperEnv, "the lock"), ":\n")
+	for paragraph := range strings.SplitSeq(help, "\n\n") {
+		if n := strings.Count(page, paragraph); n != 1 || !strings.Contains(shared, paragraph) {
+			t.Errorf("the reference has %q %d times; want it once, in Running a program", paragraph, n)
+		}
+	}
 }
