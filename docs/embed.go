@@ -4,7 +4,7 @@ package docs
 
 import "embed"
 
-// Pages has the pages for users, and their table of contents.
+// Pages has the pages for users, their table of contents, and the table of moved text.
 //
-//go:embed *.md
+//go:embed *.md moved.txt
 var Pages embed.FS

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"regexp"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	changelog "github.com/coord-kv/coord"
 	"github.com/coord-kv/coord/docs"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/manual"
@@ -22,11 +22,13 @@ func newManual(stdio command.Stdio) *cobra.Command {
 part of the program, so this needs no cluster and no network.
 
 PAGE may also be a title, the target of a link, such as backup.md#restore-a-cluster, or the runbook_url of an alert.
+Links of earlier releases lead to the text's new place. In the changelog, SECTION may be the number of a release.
 
-If there is no such page, the command lists the sections that have all the words, and exits with 3.
+If there is no such page, the command lists the sections that have all the words, and exits with 3. This search leaves
+out the changelog.
 
 For a browser, with pictures and a search, the packages install the manual as /usr/share/doc/coord/manual/index.html.`,
-		Example: "  coord manual\n  coord manual locks | less\n  coord manual runbooks CoordNoLeader\n  coord manual errors stale_token\n  coord manual lost majority",
+		Example: "  coord manual\n  coord manual locks | less\n  coord manual runbooks CoordNoLeader\n  coord manual errors stale_token\n  coord manual changelog 0.9\n  coord manual lost majority",
 		RunE: func(_ *cobra.Command, args []string) error {
 			text, err := readManual(args)
 			if err != nil {
@@ -40,76 +42,89 @@ For a browser, with pictures and a search, the packages install the manual as /u
 	}
 }
 
-// movedText leads from the manual of earlier releases to the text that has replaced it.
-var movedText = map[string]string{
-	// Pages that are gone. A section has an entry only if it went to another place than its page.
-	"download.md":                    "install#download-and-verify-a-release",
-	"fencing.md":                     "outside-resources",
-	"go-reference.md":                "go-client",
-	"lab.md":                         "consistency#the-consistency-lab",
-	"memory.md":                      "limits#the-memory-budget",
-	"memory.md#when-memory-is-short": "troubleshooting#a-member-is-short-of-memory",
-	"memory.md#why-memory-grows-while-the-data-doesnt": "troubleshooting#memory-grows-while-the-data-doesnt",
-	"memory.md#after-an-upgrade-from-05":               "upgrading#skipping-a-release",
-	"older-releases.md":                                "upgrading",
-	"older-releases.md#old-names-of-options":           "configuration#old-names-of-options",
-
-	// Titles, and headings after the name of a page that still exists.
-	"cli-common-flags":                           "cli",
-	"faq-programs":                               "faq",
-	"faq-questions-that-other-pages-answer":      "faq",
-	"guarantees-exact-guarantees-of-the-recipes": "guarantees",
-	"guarantees-of-the-recipes":                  "guarantees",
-	"python-forks-and-asyncio":                   "python#forks",
-}
-
 // readManual returns the text that the arguments of coord manual select.
 func readManual(args []string) (string, error) {
 	if len(args) == 0 {
 		return manualContents()
 	}
+
 	file, anchor, _ := strings.Cut(args[0], "#")
-	name, rest := manual.Name(file), args[1:]
-	words := strings.Fields(name + " " + anchor + " " + strings.Join(rest, " "))
+	name, rest := manual.Name(file), strings.Fields(anchor+" "+strings.Join(args[1:], " "))
+	moved := readMoved()
 
-	oldSection := name + ".md#" + slug(anchor+" "+strings.Join(rest, " "))
-	link := cmp.Or(movedText[oldSection], movedText[name+".md"], movedText[slug(strings.Join(words, " "))])
-	if link != "" {
-		return readManual([]string{link})
+	// A word may name one page and begin the title of another, so the section decides.
+	named := place{name, rest}
+	for _, p := range append([]place{named}, placesByTitle(append([]string{file}, rest...), moved)...) {
+		if text := p.follow(moved).text(); text != "" {
+			return text, nil
+		}
 	}
 
-	page, named := readPage(name)
-	if !named {
-		name, rest = pageByTitle(append([]string{file}, rest...))
-		page, _ = readPage(name)
-	}
-	if page == "" {
+	page := readPage(name)
+	if page == "" { // the first word may be in a title by chance
 		return "", noPage(args)
 	}
 
-	wanted := slug(anchor + " " + strings.Join(rest, " "))
-	if wanted == "" {
-		return page, nil
+	_, others := section(page, named.anchor())
+	why := "it has " + strings.Join(others, ", ")
+	if matches := searchManual(append([]string{name}, rest...)); len(matches) > 0 {
+		why += "\n" + listMatches(matches)
 	}
-	text, others := section(page, wanted)
-	if text == "" && !named { // the first word may be in a title by chance
-		return "", noPage(args)
+	return "", &command.Error{
+		Code: command.ExitNotFound, Err: fmt.Errorf("the page %s has no section %q", name, named.anchor()),
+		Why: why, Next: "coord manual " + name,
 	}
-	if text == "" {
-		why := "it has " + strings.Join(others, ", ")
-		if matches := searchManual(words); len(matches) > 0 {
-			why += "\n" + listMatches(matches)
-		}
-		return "", &command.Error{
-			Code: command.ExitNotFound, Err: fmt.Errorf("the page %s has no section %q", name, wanted),
-			Why: why, Next: "coord manual " + name,
-		}
-	}
-	return text, nil
 }
 
-func readPage(name string) (page string, ok bool) {
-	source, err := docs.Pages.ReadFile(name + ".md")
+// place is a page, or a section of it. Neither has to exist.
+type place struct {
+	page    string
+	section []string // the words of its heading or anchor
+}
+
+func (p place) anchor() string { return slug(strings.Join(p.section, " ")) }
+
+// text is empty if the manual has no such place.
+func (p place) text() string {
+	page := readPage(p.page)
+	if p.page == changelogPage {
+		page, p.section = cutRelease(page, p.section)
+	}
+	if p.anchor() == "" {
+		return page
+	}
+
+	text, _ := section(page, p.anchor())
+	return text
+}
+
+const changelogPage = "changelog"
+
+// releaseNumber matches 0.9, v0.9 and 0.9.0, which the changelog all calls 0.9, and 0.9.1.
+var releaseNumber = regexp.MustCompile(`^v?(\d+\.\d+(?:\.[1-9]\d*)?)(?:\.0)?$`)
+
+// cutRelease narrows the changelog to the release that the first word names, if it names one. The
+// anchor of a release wouldn't do, because it ends in a date or a commit.
+func cutRelease(page string, words []string) (text string, rest []string) {
+	if len(words) == 0 || !releaseNumber.MatchString(words[0]) {
+		return page, words
+	}
+
+	start := releaseNumber.ReplaceAllString(words[0], "## $1 ")
+	for _, p := range passages(page) {
+		if strings.HasPrefix(p.text, start) {
+			text, _ = section(page, p.anchor)
+		}
+	}
+	return text, words[1:]
+}
+
+// readPage returns an empty text if there is no such page.
+func readPage(name string) string {
+	if name == changelogPage {
+		return changelog.Text
+	}
+	source, _ := docs.Pages.ReadFile(name + ".md")
 
 	var text strings.Builder
 	text.Grow(len(source))
@@ -119,37 +134,14 @@ func readPage(name string) (page string, ok bool) {
 		}
 		text.WriteString(line)
 	}
-	return text.String(), err == nil
+	return text.String()
 }
 
 // testMark matches the first line of a code block with words after its language, which are for the tests of the examples.
 var testMark = regexp.MustCompile("(?m)^( *```\\w+) .*$")
 
-// pageByTitle returns the page whose title in the contents is the first words, and the remaining words. If no title is, it returns
-// the only page whose title has the first word. Otherwise the name is empty.
-func pageByTitle(words []string) (name string, rest []string) {
-	summary, _ := docs.Pages.ReadFile("SUMMARY.md") // embedded
-	entries := contentsEntry.FindAllStringSubmatch(string(summary), -1)
-	for n := len(words); n > 0; n-- {
-		for _, m := range entries {
-			if m[3] != "" && slug(m[2]) == slug(strings.Join(words[:n], " ")) {
-				return m[3], words[n:]
-			}
-		}
-	}
-	for _, m := range entries {
-		if m[3] != "" && strings.Contains("-"+slug(m[2])+"-", "-"+slug(words[0])+"-") {
-			if name != "" {
-				return "", nil
-			}
-			name = m[3]
-		}
-	}
-	return name, words[1:]
-}
-
-// contentsEntry matches the title of a part, or the link to a page of [docs.Pages].
-var contentsEntry = regexp.MustCompile(`(?m)^# (.+)\n\n- |\[(.+)\]\(([\w-]+)\.md\)$`)
+// contentsEntry matches the title of a part, or the link to a page that is in the program.
+var contentsEntry = regexp.MustCompile(`(?m)^# (.+)\n\n- |\[(.+)\]\(([\w-]+|\.\./CHANGELOG)\.md\)$`)
 
 // manualContents lists the pages by their parts. It leaves out a part whose pages aren't in the program.
 func manualContents() (string, error) {
@@ -165,7 +157,7 @@ func manualContents() (string, error) {
 			b.WriteString("\n")
 			continue
 		}
-		fmt.Fprintf(&b, "%s  %-24s %s\n", part, m[3], m[2])
+		fmt.Fprintf(&b, "%s  %-24s %s\n", part, manual.Name(m[3]), m[2])
 		part = ""
 	}
 	return strings.TrimSpace(b.String()) + "\n\nUse \"coord manual PAGE\" to read a page.\n", nil

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"io/fs"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -50,7 +51,8 @@ func TestManualArguments(t *testing.T) {
 	}
 }
 
-// TestManualTitles: a title of the list, or a word that only one title has, selects a page.
+// TestManualTitles: a name or a title, in the singular or plural, selects a page. So does a word
+// that only one title has.
 func TestManualTitles(t *testing.T) {
 	for title, name := range map[string]string{
 		"tutorial":                  "getting-started",
@@ -58,6 +60,16 @@ func TestManualTitles(t *testing.T) {
 		"Errors-and-exit-codes":     "errors",
 		"http api create operation": "http-reference create-operation",
 		"commands#global-flags":     "cli global-flags",
+		"lock":                      "locks",
+		"queue":                     "queues",
+		"session":                   "sessions",
+		"watch":                     "staying-current", // another title has this word
+		"retry":                     "retries",
+		"backups":                   "backup",
+		"nodes":                     "concepts", // not the page on Node.js
+		"lock with curl":            "locks with-curl",
+		"Python with asyncio":       "python-asyncio", // begins with the name of another page
+		"Other languages":           "other-languages",
 	} {
 		got, err := readManual(strings.Fields(title))
 		if want, _ := readManual(strings.Fields(name)); err != nil || got != want {
@@ -78,7 +90,7 @@ func TestManualSearch(t *testing.T) {
 		"lost quorum":   "backup when-the-majority-is-lost",
 		"locks renew":   "locks with-curl",
 		"STALE_TOKEN":   "errors stale_token",
-		"lock delay":    "guarantees lock-delays",
+		"lock delay":    "lock-rules lock-delays",
 		"gomemlimit":    "limits ",
 		"leader fails":  "performance when-the-leader-fails", // one title has "leader"
 	} {
@@ -129,10 +141,73 @@ func TestManualMergedPages(t *testing.T) {
 			t.Errorf("coord manual %s lacks %q (%v)", args, want, err)
 		}
 	}
-	for old := range movedText {
-		if _, err := readManual([]string{old}); err != nil {
-			t.Errorf("coord manual %s: %v", old, err)
+}
+
+// TestManualMovedSections: each way to name a section leads to its new page.
+func TestManualMovedSections(t *testing.T) {
+	for args, first := range map[string]string{
+		"guarantees transfers":                          "Transfers",
+		"guarantees.md#transfers":                       "Transfers",
+		"https://example.com/guarantees.html#transfers": "Transfers",
+		"Guarantees of the recipes transfers":           "Transfers",
+		"guarantees Lock delays":                        "Lock delays",
+		"Other languages Closing a client":              "Closing a client",
+	} {
+		got, err := readManual(strings.Fields(args))
+		if !strings.HasPrefix(strings.TrimLeft(got, "# "), first+"\n") {
+			t.Errorf("coord manual %s gives %.40q (%v); want the section %q", args, got, err, first)
 		}
+	}
+}
+
+// TestMovedTable: each line of docs/moved.txt leads to a text, and hides none.
+func TestMovedTable(t *testing.T) {
+	moved := readMoved()
+	lines := regexp.MustCompile(`(?m)^[^#\n]`).FindAllString(readDocs(t, "moved.txt"), -1)
+	if len(moved) != len(lines) {
+		t.Errorf("the table has %d lines, but %d entries: a line is malformed or repeated", len(lines), len(moved))
+	}
+
+	for old, link := range moved {
+		want := linkedPlace(link).text()
+		if want == "" || !strings.Contains(link, ".md") {
+			t.Errorf("%s leads to %s, which doesn't exist", old, link)
+		}
+		if linkedPlace(old).text() != "" {
+			t.Errorf("%s exists, but its line hides it", old)
+		}
+		if got, err := readManual([]string{old}); got != want {
+			t.Errorf("coord manual %s doesn't print %s (%v)", old, link, err)
+		}
+	}
+}
+
+// TestManualChangelog: the changelog is a page whose sections are releases. The search leaves it out.
+func TestManualChangelog(t *testing.T) {
+	for args, first := range map[string]string{
+		"changelog":                             "# Changelog\n",
+		"../CHANGELOG.md":                       "# Changelog\n",
+		"changelog 0.9":                         "## 0.9 (",
+		"changelog v0.9.0":                      "## 0.9 (",
+		"changelog 0.1":                         "## 0.1 (",
+		"changelog 0.10":                        "## 0.10 (",
+		"CHANGELOG.md#09-commit-9ef1ccb2":       "## 0.9 (",
+		"changelog 0.2 What you may have to do": "### What you may have to do\n",
+	} {
+		got, err := readManual(strings.Fields(args))
+		if !strings.HasPrefix(got, first) {
+			t.Errorf("coord manual %s gives %.40q (%v); want %q", args, got, err, first)
+		}
+	}
+
+	if r := execute(t.Context(), "", "manual", "changelog", "0.9.99"); r.code != 3 {
+		t.Errorf("coord manual changelog 0.9.99 exits with %d; want 3", r.code)
+	}
+	if r := execute(t.Context(), "", "manual"); !strings.Contains(r.out, "\n  changelog ") {
+		t.Errorf("coord manual doesn't list the changelog:\n%s", r.out)
+	}
+	if r := execute(t.Context(), "", "manual", "corrected"); strings.Contains(r.err, "manual changelog") {
+		t.Errorf("the search lists the changelog:\n%s", r.err)
 	}
 }
 

@@ -51,7 +51,8 @@ type manualMatch struct {
 }
 
 // searchManual returns the sections that have all the words, the best match first. The name of
-// a page counts as a word of each of its sections.
+// a page counts as a word of each of its sections. The changelog is left out, because its history
+// would crowd out the pages that describe this release.
 func searchManual(words []string) (matches []manualMatch) {
 	var terms []string
 	for word := range strings.FieldsSeq(strings.Join(words, " ")) {
@@ -65,8 +66,7 @@ func searchManual(words []string) (matches []manualMatch) {
 
 	files, _ := fs.Glob(docs.Pages, "[a-z]*.md") // the pattern is valid
 	for _, file := range files {
-		page, _ := readPage(manual.Name(file)) // embedded
-		for _, p := range passages(page) {
+		for _, p := range passages(readPage(manual.Name(file))) {
 			if m := p.match(manual.Name(file), terms); m.mentions > 0 {
 				matches = append(matches, m)
 			}

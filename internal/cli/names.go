@@ -39,6 +39,9 @@ func singular(noun string) string {
 	if strings.HasSuffix(noun, "ches") {
 		return strings.TrimSuffix(noun, "es")
 	}
+	if stem, ok := strings.CutSuffix(noun, "ies"); ok {
+		return stem + "y"
+	}
 	return strings.TrimSuffix(noun, "s")
 }
 
