@@ -88,7 +88,7 @@ func (t tree) Cache(ctx context.Context, path string, changed func(*Cache, []Cac
 	s, running := c.subscribe(), false
 	defer func() {
 		if !running {
-			t.e.unsubscribe(s)
+			s.close()
 			c.end(nil)
 		}
 	}()
@@ -205,13 +205,13 @@ const (
 var errReload = errors.New("the subtree must be read again")
 
 func (c *Cache) subscribe() *subscription {
-	return c.t.e.subscribe(frame.Watch{Path: c.path, Scope: watch.Subtree, Types: watch.Copy, Start: frame.FromInitial, Data: true})
+	return c.t.e.subscribe(frame.Watch{Path: c.path, Scope: watch.Subtree, Types: watch.Copy, Start: frame.FromInitial, Data: true}, waitThenFail, nil)
 }
 
 func (c *Cache) run(s *subscription) {
 	for loaded := true; ; s, loaded = c.subscribe(), false {
 		err := c.follow(s, loaded)
-		c.t.e.unsubscribe(s)
+		s.close()
 		if err != errReload && !errors.Is(err, ErrHistoryGone) && !errors.Is(err, ErrClusterChanged) {
 			c.mu.Lock()
 			c.err = err

@@ -76,25 +76,27 @@ func (c conn) Watch(ctx context.Context, f watch.Filter, from op.Zxid) (recipe.E
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	want := watchOf(f)
-	want.Start, want.Since = frame.FromSince, from
-	return events{c.t.e.subscribeRecipe(want, nil)}, nil
+	return events{c.follow(f, from, nil)}, nil
 }
 
 func (c conn) Await(ctx context.Context, f watch.Filter, from op.Zxid, o op.Op) (*op.Result, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	want := watchOf(f)
-	want.Start, want.Since = frame.FromSince, from
-	s := c.t.e.subscribeRecipe(want, o)
+	s := c.follow(f, from, o)
 	it, err := s.nextOrGap(ctx)
 	if err == errNoWatch {
 		return c.Read(ctx, o, op.ReadOptions{Level: op.Eventual, MinZxid: from})
 	}
 	if err != nil {
-		c.t.e.unsubscribe(s)
+		s.close()
 		return nil, err
 	}
 	return it.answer.result, it.answer.err
+}
+
+// follow starts a watch or an await for a recipe.
+func (c conn) follow(f watch.Filter, from op.Zxid, awaits op.Op) *subscription {
+	want := frame.Watch{Path: f.Path, Scope: f.Scope, Types: f.Types, Start: frame.FromSince, Since: from}
+	return c.t.e.subscribe(want, c.t.e.recipePolicy(true), awaits)
 }

@@ -15,10 +15,8 @@ var _ recipe.Copier = conn{}
 
 // Copy starts the same kind of watch as a Cache has, but its events have no data.
 func (c conn) Copy(f watch.Filter, patient bool) recipe.Updates {
-	s := newSubscription(c.t.e, frame.Watch{Path: f.Path, Scope: f.Scope, Types: watch.Copy, Start: frame.FromInitial})
-	s.polls = true
-	s.urgent = c.t.e.open != nil || !patient
-	return &updates{s: c.t.e.start(s), patient: patient}
+	want := frame.Watch{Path: f.Path, Scope: f.Scope, Types: watch.Copy, Start: frame.FromInitial}
+	return &updates{s: c.t.e.subscribe(want, c.t.e.recipePolicy(patient), nil), patient: patient}
 }
 
 // updates implements recipe.Updates.
@@ -43,7 +41,7 @@ func (x *updates) Next(ctx context.Context) (recipe.Update, error) {
 	return recipe.Update{Zxid: it.pos, Whole: it.state, Nodes: it.nodes, Events: withoutData(it.events)}, nil
 }
 
-func (x *updates) Close() { x.s.e.unsubscribe(x.s) }
+func (x *updates) Close() { x.s.close() }
 
 // parallelGets limits the reads of GetAll that are in progress, so that other calls of the client don't wait behind many.
 const parallelGets = 128

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -130,66 +129,6 @@ func (e *engine) position() op.Zxid {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.seen
-}
-
-// subscribe starts a watch.
-func (e *engine) subscribe(want frame.Watch) *subscription { return e.start(newSubscription(e, want)) }
-
-// subscribeRecipe starts a watch for a recipe. If o is not nil, it starts an await instead, which ends with the response to o; see
-// frame.Await.
-func (e *engine) subscribeRecipe(want frame.Watch, o op.Op) *subscription {
-	s := newSubscription(e, want)
-	s.awaits = o
-	s.polls = true
-	s.urgent = e.open != nil
-	return e.start(s)
-}
-
-func (e *engine) start(s *subscription) *subscription {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.ended != nil {
-		s.fail(interrupt(s.want.Path, false, e.ended, nil))
-		return s
-	}
-	e.p.waiting = append(e.p.waiting, s)
-	e.signal()
-	return s
-}
-
-func (e *engine) unsubscribe(s *subscription) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	s.fail(ErrClosed)
-	e.dropWatch(s)
-}
-
-// takeItem returns the next item of a watch. If there is none, err is the reason why the watch has ended, or nil.
-func (e *engine) takeItem(s *subscription) (it item, ok bool, err error) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if len(s.items) == 0 {
-		s.resume()
-		return item{}, false, s.err
-	}
-	it = s.items[0]
-	s.items[0] = item{}
-	s.items = s.items[1:]
-	if len(s.items) == 0 {
-		s.items = nil
-		s.resume()
-	}
-	return it, true, nil
-}
-
-// resume continues a paused watch. The caller holds e.mu.
-func (s *subscription) resume() {
-	s.bytes = 0
-	if s.e.p.paused[s] {
-		delete(s.e.p.paused, s)
-		s.e.p.waiting = append(s.e.p.waiting, s)
-		s.e.signal()
-	}
 }
 
 // pathOf returns the path of an operation, or "" if it has several paths or none.

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/frame"
@@ -56,7 +55,7 @@ func (e *engine) handle(f frame.Frame) error {
 			e.seen = max(e.seen, f.Result.Zxid)
 			e.forgetPosition(f.Result.Err)
 		}
-		if s := e.p.subs[f.ID]; s != nil && f.Result != nil {
+		if s := e.p.watches.byID(f.ID); s != nil && f.Result != nil {
 			return e.awaited(s, f)
 		}
 		return e.follow(e.p.reply(f), f.Result)
@@ -78,7 +77,7 @@ func (e *engine) handle(f frame.Frame) error {
 	case *frame.Welcome:
 		return errors.New("the member said welcome twice")
 	default:
-		return e.watchFrame(f)
+		e.watchFrame(f)
 	}
 	return nil
 }
@@ -118,7 +117,7 @@ func sessionOver() *Error {
 }
 
 func (e *engine) refused(f *frame.Failed) error {
-	if s := e.p.subs[f.ID]; s != nil {
+	if s := e.p.watches.byID(f.ID); s != nil {
 		e.endWatch(s, s.pos, f.Err)
 		return nil
 	}
@@ -144,35 +143,33 @@ func (e *engine) sessionEnded(f *frame.SessionEnded) error {
 	return f.Err
 }
 
-func (e *engine) watchFrame(f frame.Frame) error {
+func (e *engine) watchFrame(f frame.Frame) {
 	switch f := f.(type) {
 	case *frame.Watching:
-		if s := e.p.subs[f.Watch]; s != nil {
+		if s := e.p.watches.byID(f.Watch); s != nil {
+			e.p.watches.confirm(s)
 			s.watching(f)
 			e.served()
 		}
 	case *frame.Initial:
 		e.seen = max(e.seen, f.Pos)
-		if s := e.p.subs[f.Watch]; s != nil {
-			s.state(f)
+		if s := e.p.watches.byID(f.Watch); s != nil {
+			s.addState(f)
 		}
 	case *frame.Events:
 		e.seen = max(e.seen, f.Pos)
-		if s := e.p.subs[f.Watch]; s != nil && s.events(f) {
-			// The buffer is full. The watch continues at s.pos when its reader has caught up.
-			e.dropWatch(s)
-			e.p.paused[s] = true
+		if s := e.p.watches.byID(f.Watch); s != nil && s.events(f) {
+			e.p.watches.pause(s)
 		}
 	case *frame.Bookmark:
-		if s := e.p.subs[f.Watch]; s != nil {
+		if s := e.p.watches.byID(f.Watch); s != nil {
 			s.bookmark(f.Pos)
 		}
 	case *frame.Ended:
-		if s := e.p.subs[f.Watch]; s != nil {
+		if s := e.p.watches.byID(f.Watch); s != nil {
 			e.endWatch(s, f.Pos, f.Err)
 		}
 	}
-	return nil
 }
 
 // awaited handles the response to an await, and ends the await. After a temporary error, the await is sent again instead.
@@ -181,45 +178,31 @@ func (e *engine) awaited(s *subscription, f *frame.Reply) error {
 		e.endWatch(s, s.pos, err)
 		return nil
 	}
-	delete(e.p.subs, s.id)
-	s.id = 0
-	s.answered(answerOf(f))
+	e.p.watches.remove(s)
+	s.put(item{answer: new(answerOf(f))})
 	return e.follow(fine, f.Result)
-}
-
-// dropWatch ends a watch at the server, or cancels its request if it was not sent yet.
-func (e *engine) dropWatch(s *subscription) {
-	if s.id != 0 {
-		delete(e.p.subs, s.id)
-		e.p.unwatch = append(e.p.unwatch, s.id)
-		s.id = 0
-	}
-	delete(e.p.paused, s)
-	e.p.waiting = slices.DeleteFunc(e.p.waiting, func(x *subscription) bool { return x == s })
-	e.p.resting = slices.DeleteFunc(e.p.resting, func(x *subscription) bool { return x == s })
-	e.signal()
 }
 
 // endWatch handles a watch that the server has ended. If err is temporary, the watch continues at its last zxid after a
 // pause. Otherwise it fails.
 func (e *engine) endWatch(s *subscription, pos op.Zxid, err *op.Error) {
-	delete(e.p.subs, s.id)
-	s.id = 0
 	if !transient(err.Code) {
+		e.p.watches.remove(s)
 		s.fail(err)
 		e.served()
 		return
 	}
-	if err.Code == op.Overloaded && !e.awaitRoom(s, err) {
-		e.refuseWatch(s, err)
+	if why := e.awaitRoom(s, err); why != nil {
+		e.p.watches.remove(s)
+		s.fail(why)
 		return
 	}
+
 	e.fallBehind(err)
 	// The member's zxid may be ahead of the last event, which spares the next watch that part of the history.
 	if s.placed {
 		s.pos = max(s.pos, pos)
 	}
-	s.detached()
-	e.p.resting = append(e.p.resting, s)
+	e.p.watches.rest(s)
 	e.p.rests.watches.refuse(err)
 }

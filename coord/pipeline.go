@@ -40,13 +40,8 @@ type pipeline struct {
 	drained   func()       // while it is set, it is called in place of sending bye
 	forfeited op.SessionID // for byeFrame
 
-	subs    map[uint64]*subscription // active or requested on this connection, by ID
-	waiting []*subscription          // to be requested
-	resting []*subscription          // refused, and to be requested after a pause
-	paused  map[*subscription]bool   // ended at the server because their buffers are full
-	unwatch []uint64                 // IDs of watches and writes to be ended on this connection
-
-	rests rests
+	watches watchSet
+	rests   rests
 
 	// See holdback.go.
 	abandoned     map[uint64]*call // left calls without a response, so the member still counts them
@@ -100,8 +95,8 @@ type answer struct {
 
 func newPipeline(session bool) *pipeline {
 	return &pipeline{
-		session: session, next: 1, calls: map[uint64]*call{}, subs: map[uint64]*subscription{}, paused: map[*subscription]bool{},
-		abandoned: map[uint64]*call{}, window: window,
+		session: session, next: 1, calls: map[uint64]*call{}, abandoned: map[uint64]*call{}, window: window,
+		watches: watchSet{sent: map[uint64]*subscription{}, paused: map[*subscription]bool{}},
 	}
 }
 
@@ -112,7 +107,7 @@ func (p *pipeline) id() uint64 {
 
 // busy reports whether there are unanswered requests or watches.
 func (p *pipeline) busy() bool {
-	return len(p.ordered)+p.queued()+len(p.calls)+len(p.subs)+len(p.waiting)+len(p.resting) > 0
+	return len(p.ordered)+p.queued()+len(p.calls)+p.watches.active() > 0
 }
 
 // idle reports whether no response is expected on this connection.
@@ -172,7 +167,7 @@ func (p *pipeline) abandon(c *call) (unknown bool) {
 		return unknown
 	}
 	if c.read == nil && p.calls[c.id] == c {
-		p.unwatch = append(p.unwatch, c.id)
+		p.watches.cancel(c.id)
 	}
 	if p.session && p.calls[c.id] == c {
 		p.abandoned[c.id] = c
@@ -194,21 +189,7 @@ func (p *pipeline) forget(c *call) {
 
 // take appends frames to b that may be sent now. It stops when b has at least the given number of bytes.
 func (p *pipeline) take(b []byte, bytes int) []byte {
-	for len(p.unwatch) > 0 && len(b) < bytes {
-		b = frame.Append(b, &frame.Unwatch{ID: p.id(), Watch: p.unwatch[0]})
-		p.unwatch = p.unwatch[1:]
-	}
-	for len(p.waiting) > 0 && len(b) < bytes {
-		s := p.waiting[0]
-		p.waiting = p.waiting[1:]
-		if err := p.lacking.Check(s.awaits); err != nil {
-			s.fail(err)
-			continue
-		}
-		s.id = p.id()
-		p.subs[s.id] = s
-		b = frame.Append(b, s.request())
-	}
+	b = p.watches.take(b, bytes, p.id, p.lacking)
 	for len(b) < bytes && p.nextLane() {
 		c := p.free[p.lane][0]
 		p.free[p.lane] = p.free[p.lane][1:]
@@ -508,18 +489,7 @@ func (p *pipeline) detached(why error) {
 	p.sent, p.refused = 0, false
 	// Their numbers are safe to reuse, because the next Welcome says where to continue.
 	p.ordered = slices.DeleteFunc(p.ordered, func(c *call) bool { return c.orphan })
-	for _, id := range slices.Sorted(maps.Keys(p.subs)) {
-		s := p.subs[id]
-		s.id = 0
-		s.detached()
-		p.waiting = append(p.waiting, s)
-	}
-	clear(p.subs)
-	p.unwatch = nil
-
-	// If the next member lacks room for some watches, those that had room here must not be the ones.
-	refused := slices.DeleteFunc(slices.Clone(p.waiting), (*subscription).hasRoom)
-	p.waiting = append(slices.DeleteFunc(p.waiting, (*subscription).lacksRoom), refused...)
+	p.watches.detached()
 }
 
 // end fails all requests and watches: the client or session has ended, or the endpoints belong to another cluster.
@@ -534,15 +504,7 @@ func (p *pipeline) end(why error) {
 	for _, c := range all {
 		c.finish(answer{err: interrupt("", c.maybeLogged && c.read == nil, why, nil)})
 	}
-	for _, id := range slices.Sorted(maps.Keys(p.subs)) {
-		p.subs[id].fail(why)
-	}
-	for _, s := range p.waiting {
-		s.fail(why)
-	}
-	for s := range p.paused {
-		s.fail(why)
-	}
+	p.watches.end(why)
 	last, forfeited := p.lastID, p.forfeited
 	*p = *newPipeline(p.session)
 	p.forfeited = forfeited // for the farewell

@@ -5,33 +5,72 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/borrowed"
+	"github.com/coord-kv/coord/op"
 )
 
-// The recipes of a session poll while the member has no room for their watches. If such a watch were only retried, a holder would
-// never learn of its loss, and a waiter never of its turn. Giving up the lock instead would let any client that fills the member's
-// watches take it away.
-//
-// The refusal reaches the recipe as a gap in the history, after a pause. Every recipe then reads its state, and asks for a new
-// watch.
-//
-// All other watches are retried at their position, while room.go searches for another member.
-// Client.Watch is retried without a limit, because Client.State shows that it is behind. The rest
-// are retried for roomWait. Then a Client's recipes get the gap too, and a watch whose reader needs
-// every event ends with the refusal.
+// roomPolicy says what a watch does while its member has no room for it. A watch that waits is
+// requested again at its position, while room.go searches for another member. To poll, a recipe gets
+// the refusal as a gap in the history, after a pause. It then reads its state, and asks again.
+type roomPolicy uint8
+
+const (
+	waitThenFail roomPolicy = iota // the reader needs every event, so the refusal ends the watch
+	waitForEver                    // Client.State shows that the watch is behind
+	waitThenPoll
+	pollAtOnce
+
+	// roomWait is how long a watch waits before it fails or polls.
+	roomWait = 15 * time.Second
+)
+
+func (p roomPolicy) polls() bool { return p == waitThenPoll || p == pollAtOnce }
+
+// watchPolicy returns the policy of a program's own Watch.
+func (e *engine) watchPolicy() roomPolicy {
+	if e.open == nil {
+		return waitForEver
+	}
+	return waitThenFail
+}
+
+// recipePolicy lets the recipes of a session poll at once. If they waited, a holder wouldn't notice
+// its loss, nor a waiter its turn. Giving the lock up instead would let any client that fills the
+// member's watches take it away.
+func (e *engine) recipePolicy(patient bool) roomPolicy {
+	if e.open == nil && patient {
+		return waitThenPoll
+	}
+	return pollAtOnce
+}
 
 var errNoWatch = &Error{Code: borrowed.NoRoomForWatch, Detail: "the member had no room for the watch, so changes may have been missed"}
 
-// refuseWatch ends a watch for which the member has no room. The caller holds e.mu.
-func (e *engine) refuseWatch(s *subscription, why *Error) {
-	if !s.polls {
-		s.fail(why)
-		return
+// awaitRoom returns the error with which a watch ends after a temporary refusal, or nil if it is to
+// be requested again. The caller holds e.mu.
+func (e *engine) awaitRoom(s *subscription, why *Error) error {
+	if why.Code != op.Overloaded {
+		return nil
+	}
+
+	if s.policy != pollAtOnce {
+		if s.refused.IsZero() {
+			s.refused = time.Now()
+			e.cfg.log.Warn("a member has refused a watch; it gets no events until there is room", "path", s.want.Path, "error", why)
+		}
+		e.wantRoom(s)
+		if s.policy == waitForEver || time.Since(s.refused) < roomWait {
+			return nil
+		}
+	}
+
+	if !s.policy.polls() {
+		return why
 	}
 	if !e.polled && e.open != nil {
 		e.polled = true
 		e.cfg.log.Warn("a member has refused a watch; the session's recipes poll until it has room", "session", e.session, "error", why)
 	}
-	s.fail(errNoWatch)
+	return errNoWatch
 }
 
 // pollPause returns the time between two reads. It leaves most of the session's timeout for the read itself.
@@ -54,20 +93,4 @@ func (s *subscription) nextOrGap(ctx context.Context) (item, error) {
 	case <-ctx.Done():
 		return item{}, ctx.Err()
 	}
-}
-
-// roomWait is how long a watch waits for room at a member.
-const roomWait = 15 * time.Second
-
-// awaitRoom reports whether a watch that a member has refused is requested again. The caller holds e.mu.
-func (e *engine) awaitRoom(s *subscription, why *Error) bool {
-	if s.urgent {
-		return false
-	}
-	if s.refused.IsZero() {
-		s.refused = time.Now()
-		e.cfg.log.Warn("a member has refused a watch; it gets no events until there is room", "path", s.want.Path, "error", why)
-	}
-	e.wantRoom(s)
-	return s.waits || time.Since(s.refused) < roomWait
 }

@@ -67,7 +67,7 @@ func (r *rests) served() {
 type rests struct {
 	ordered rest // also of bye
 	free    rest // of restingLane
-	watches rest // of pipeline.resting
+	watches rest // of watchSet.resting
 }
 
 // limitOf returns the refusal by a limit of the account for which c waits, or nil.
@@ -106,7 +106,7 @@ func (p *pipeline) endRests() {
 
 func (p *pipeline) queueRested() {
 	if !p.rests.watches.active {
-		p.waiting, p.resting = append(p.waiting, p.resting...), nil
+		p.watches.endRest()
 	}
 
 	if !p.rests.free.active {

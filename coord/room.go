@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"time"
 
@@ -43,7 +42,7 @@ type search struct {
 // wantRoom is called for each refusal of a watch that waits for room. The caller holds e.mu.
 func (e *engine) wantRoom(s *subscription) {
 	now := time.Now()
-	admitted := s.running // the member lacks memory for a response, which no trial shows
+	admitted := s.state == watchRunning // the member lacks memory for a response, which no trial shows
 	if admitted || e.search.running || now.Sub(s.refused) < searchAfter || now.Before(e.search.next) {
 		return
 	}
@@ -57,7 +56,7 @@ func (e *engine) searchRoom(ctx context.Context) {
 	watches := e.trialWatches()
 	// Behind a load balancer, the same address may lead to another member. The connection after the
 	// trial may then get any member, so only a client with nothing to lose tries that.
-	sameToo := e.open == nil && !slices.ContainsFunc(e.p.subscriptions(), (*subscription).hasRoom)
+	sameToo := e.open == nil && !slices.ContainsFunc(e.p.watches.all(), (*subscription).hasRoom)
 	e.mu.Unlock()
 
 	all := slices.DeleteFunc(e.cfg.finder.round(ctx, at), func(t target) bool { return t.addr == at && !sameToo })
@@ -84,7 +83,7 @@ func (e *engine) searchRoom(ctx context.Context) {
 	if passed.got == nil {
 		return
 	}
-	if !slices.ContainsFunc(e.p.subscriptions(), (*subscription).lacksRoom) {
+	if !slices.ContainsFunc(e.p.watches.all(), (*subscription).lacksRoom) {
 		go passed.got.close() // it may block, and e.mu is held
 		return
 	}
@@ -130,10 +129,10 @@ func (e *engine) checkMove(now time.Time) (moving bool) {
 // trialWatches returns requests that take as much room as the watches, but get no state or data.
 // The caller holds e.mu.
 func (e *engine) trialWatches() (all []frame.Watch) {
-	for _, s := range e.p.subscriptions() {
+	for _, s := range e.p.watches.all() {
 		w := frame.Watch{ID: e.p.id(), Path: s.want.Path, Scope: s.want.Scope, Types: s.want.Types}
 		// Another member may lack the history that a watch needs, and would end it for good.
-		if s.placed && !s.polls && !s.restarts() {
+		if s.placed && !s.policy.polls() && !s.restarts() {
 			w.Start, w.Since = frame.FromSince, s.pos
 		} else {
 			w.Start, w.Options = frame.FromNow, op.ReadOptions{Level: op.Eventual}
@@ -224,11 +223,6 @@ func awaitWatches(l transport, n int) error {
 		}
 	}
 	return nil
-}
-
-// subscriptions returns all watches and awaits, whether they run, wait, rest or are paused.
-func (p *pipeline) subscriptions() []*subscription {
-	return slices.Concat(slices.Collect(maps.Values(p.subs)), p.waiting, p.resting, slices.Collect(maps.Keys(p.paused)))
 }
 
 func (s *subscription) hasRoom() bool   { return s.refused.IsZero() }

@@ -25,13 +25,8 @@ func (e *engine) fallBehind(why error) {
 // served records that a member has served a request. That ends the suspension of a Client only if all its watches run,
 // because a member without a leader still answers eventual reads. The caller holds e.mu.
 func (e *engine) served() {
-	if e.behind == nil || len(e.p.waiting)+len(e.p.resting) > 0 {
+	if e.behind == nil || !e.p.watches.served() {
 		return
-	}
-	for _, s := range e.p.subs {
-		if !s.running && s.awaits == nil {
-			return
-		}
 	}
 	e.behind = nil
 	e.cfg.outage.served(e.cfg.log)

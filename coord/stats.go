@@ -94,5 +94,5 @@ func (e *engine) addTo(s *Stats) {
 		s.Connected++
 	}
 	s.Waiting += len(e.p.calls)
-	s.Watches += len(e.p.subs) + len(e.p.waiting) + len(e.p.resting)
+	s.Watches += e.p.watches.active()
 }

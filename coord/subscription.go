@@ -1,6 +1,7 @@
 package coord
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -11,24 +12,19 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-// subscription is one watch, over all the connections that it needs. It buffers what arrives for its reader.
-//
-// If the buffer is full, the client ends the watch at the server. Once the reader has emptied the buffer, the client
-// starts the watch again at the zxid reached. A slow reader thus delays neither the connection nor other watches,
-// and needs limited memory.
+// subscription is one watch, over all the connections that it needs. It buffers what arrives for
+// its reader. watchSet describes its life.
 type subscription struct {
-	e *engine
+	e      *engine
+	want   frame.Watch
+	awaits op.Op // read to execute at the first event, whose response ends the subscription; nil for a watch
+	policy roomPolicy
 
 	// Guarded by e.mu.
-	id      uint64 // on this connection; 0 if it hasn't been requested there
-	want    frame.Watch
-	awaits  op.Op   // read to execute at the first event, whose response ends the subscription; nil for a watch
-	polls   bool    // it ends with errNoWatch if the member has no room for it; see poll.go
-	urgent  bool    // it ends at the first refusal
-	waits   bool    // it waits for room without a limit
-	pos     op.Zxid // all events up to here have arrived; valid if placed
-	placed  bool
-	running bool      // a member has confirmed the watch on this connection
+	state   watchState
+	id      uint64    // on this connection; 0 unless the watch is requested or running
+	pos     op.Zxid   // all events up to here have arrived; valid if placed
+	placed  bool      // once set, it stays
 	refused time.Time // since when members have had no room for it; zero if one has served it since
 	initial []op.Node // nodes of an initial state that is still arriving
 	items   []item    // not yet read
@@ -55,12 +51,31 @@ const (
 	eventBytes = 96
 )
 
-func newSubscription(e *engine, want frame.Watch) *subscription {
-	s := &subscription{e: e, want: want, ready: make(chan struct{}, 1)}
+// subscribe starts a watch. If awaits isn't nil, it starts an await instead; see frame.Await.
+func (e *engine) subscribe(want frame.Watch, policy roomPolicy, awaits op.Op) *subscription {
+	s := &subscription{e: e, want: want, awaits: awaits, policy: policy, ready: make(chan struct{}, 1)}
 	if want.Start == frame.FromSince {
 		s.pos, s.placed = want.Since, true
 	}
+
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.ended != nil {
+		s.fail(interrupt(want.Path, false, e.ended, nil))
+		return s
+	}
+	e.p.watches.queue(s)
+	e.signal()
 	return s
+}
+
+// close ends the watch.
+func (s *subscription) close() {
+	s.e.mu.Lock()
+	defer s.e.mu.Unlock()
+	s.fail(ErrClosed)
+	s.e.p.watches.stop(s)
+	s.e.signal()
 }
 
 // restarts reports whether the watch begins again with the state, where others continue at their zxid. A copy needs that:
@@ -84,16 +99,12 @@ func (s *subscription) request() frame.Frame {
 	return &w
 }
 
-// detached drops an initial state that hasn't arrived completely: the member sends all of it again.
-func (s *subscription) detached() { s.initial, s.running = nil, false }
-
 // awaitsState reports whether the member begins the watch with an initial state.
 func (s *subscription) awaitsState() bool {
 	return s.want.Start == frame.FromInitial && (!s.placed || s.restarts())
 }
 
 func (s *subscription) watching(f *frame.Watching) {
-	s.running = true
 	if !s.awaitsState() { // a member may still lack room for that
 		s.refused = time.Time{}
 	}
@@ -102,7 +113,7 @@ func (s *subscription) watching(f *frame.Watching) {
 	}
 }
 
-func (s *subscription) state(f *frame.Initial) {
+func (s *subscription) addState(f *frame.Initial) {
 	for _, n := range f.Nodes {
 		// The data points into the received message.
 		n.Data = slices.Clone(n.Data)
@@ -117,9 +128,6 @@ func (s *subscription) state(f *frame.Initial) {
 	s.put(item{pos: f.Pos, state: true, nodes: s.initial})
 	s.initial = nil
 }
-
-// answered delivers the response to s.awaits.
-func (s *subscription) answered(a answer) { s.put(item{answer: &a}) }
 
 // events adds the events of whole transactions, and reports whether the buffer is now full.
 func (s *subscription) events(f *frame.Events) (full bool) {
@@ -151,22 +159,38 @@ func (s *subscription) bookmark(pos op.Zxid) {
 
 func (s *subscription) put(it item) {
 	s.items = append(s.items, it)
-	s.signal()
+	wakeup.Signal(s.ready)
 }
 
 func (s *subscription) fail(err error) {
-	if s.err == nil {
-		s.err = err
-	}
-	s.signal()
+	s.err = cmp.Or(s.err, err)
+	wakeup.Signal(s.ready)
 }
 
-func (s *subscription) signal() { wakeup.Signal(s.ready) }
+// take returns the next item. If there is none, err is the reason why the watch has ended, or nil.
+func (s *subscription) take() (it item, ok bool, err error) {
+	s.e.mu.Lock()
+	defer s.e.mu.Unlock()
+	if len(s.items) == 0 {
+		return item{}, false, s.err
+	}
+	it, s.items[0] = s.items[0], item{}
+	s.items = s.items[1:]
+
+	if len(s.items) == 0 {
+		s.items, s.bytes = nil, 0
+		if s.state == watchPaused {
+			s.e.p.watches.queue(s)
+			s.e.signal()
+		}
+	}
+	return it, true, nil
+}
 
 // next waits for the next item. The error is the context's error, or the reason why the watch has ended.
 func (s *subscription) next(ctx context.Context) (item, error) {
 	for {
-		it, ok, err := s.e.takeItem(s)
+		it, ok, err := s.take()
 		if ok || err != nil {
 			return it, err
 		}
@@ -215,8 +239,4 @@ func withoutData(events []frame.Event) []op.Event {
 }
 
 // Close ends the watch.
-func (x events) Close() { x.s.e.unsubscribe(x.s) }
-
-func watchOf(f watch.Filter) frame.Watch {
-	return frame.Watch{Path: f.Path, Scope: f.Scope, Types: f.Types}
-}
+func (x events) Close() { x.s.close() }

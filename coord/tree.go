@@ -81,8 +81,8 @@ func (t tree) Snapshot(ctx context.Context, path string) ([]Node, Zxid, error) {
 		return nil, 0, err
 	}
 	// A member sends all pages of an initial state from one view. After a lost connection, the next member begins again.
-	s := t.e.subscribe(frame.Watch{Path: path, Scope: watch.Subtree, Start: frame.FromInitial})
-	defer t.e.unsubscribe(s)
+	s := t.e.subscribe(frame.Watch{Path: path, Scope: watch.Subtree, Start: frame.FromInitial}, waitThenFail, nil)
+	defer s.close()
 	it, err := s.first(ctx)
 	if err == nil && len(it.nodes) == 0 {
 		err = &Error{Code: op.NoNode, Outcome: Decided, Path: path, Zxid: it.pos}
@@ -274,10 +274,8 @@ func (t tree) Watch(ctx context.Context, path string, opts ...WatchOption) iter.
 			yield(Event{}, err)
 			return
 		}
-		s := newSubscription(t.e, w.want)
-		s.waits = t.e.open == nil
-		t.e.start(s)
-		defer t.e.unsubscribe(s)
+		s := t.e.subscribe(w.want, t.e.watchPolicy(), nil)
+		defer s.close()
 		for {
 			it, err := s.next(ctx)
 			if err = cmp.Or(ctx.Err(), err); err != nil { // the buffer of a slow loop may never be empty

@@ -13,7 +13,7 @@ func init() {
 			{"coord/cache.go", `time.Now().Add(cachePause)}`, `time.Now().Add(time.Hour)}`},
 		}, "coord:TestCacheOfRestlessNode"},
 		{"paused-watch-goes-on", "a watch with a full buffer continues in a replaced cluster", []edit{
-			{"coord/pipeline.go", `for s := range p.paused {`, `for _, s := range p.waiting {`},
+			{"coord/watchset.go", `return slices.AppendSeq(all, maps.Keys(w.paused))`, `return all`},
 		}, "coord"},
 		{"keeper-after-close", "a Keeper reports the end of its client as a gap", []edit{
 			{"coord/keeper.go", `case k.c.ending():`, `case false:`},

@@ -5,7 +5,7 @@ func init() { bugs = append(bugs, holderBugs...) }
 // holderBugs are bugs in how a holder learns of its loss, in workers, and in large or unusual requests.
 var holderBugs = []bug{
 	{"refused-watch-only-retried", "a holder whose watch is refused never learns of its loss", []edit{
-		{"coord/enginecalls.go", `s.urgent = e.open != nil`, `s.urgent = false`},
+		{"coord/poll.go", `if e.open == nil && patient {`, `if patient {`},
 	}, "coord/internal/hold"},
 	{"overdue-job-frees-slot", "a worker runs more jobs than it may while one is overdue", []edit{
 		{"coord/queue/keep.go", `returned := slot.Overdue()`, `returned := func() {}`},
