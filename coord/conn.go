@@ -44,8 +44,8 @@ func (c conn) Do(ctx context.Context, o op.Op) (*op.Result, error) {
 }
 
 func (c conn) DoOnce(ctx context.Context, o op.Op, key string) (*op.Result, error) {
-	role, wanted := roleOf(o), recipe.Wanted(ctx)
-	if role == acquiring && wanted != nil {
+	role, wanted := recipe.RoleOf(ctx), recipe.Wanted(ctx)
+	if role == recipe.Acquires && wanted != nil {
 		// Not at once: a call with a short deadline still gets a free lock.
 		late, cancel := background.AlmostGraced(wanted)
 		defer cancel()

@@ -8,6 +8,7 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/internal/protocol/support"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -82,7 +83,7 @@ type call struct {
 	done        chan answer     // has a buffer of one, so that finish never blocks
 
 	// See rate.go.
-	role     role
+	role     recipe.Role
 	wanted   context.Context // may be nil
 	overRate bool            // the rate was the reason of its last refusal
 }

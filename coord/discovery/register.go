@@ -326,7 +326,7 @@ func (r *Registration) oversee(s *coord.Session) {
 // isFree reports whether there is no node at path, for a caller that may only create one. It sends a transaction that creates the
 // node and then fails at the root.
 func isFree(ctx context.Context, conn recipe.Conn, path string) bool {
-	_, err := conn.Do(ctx, &op.Txn{Then: []op.Op{
+	_, err := conn.Do(recipe.Acquiring(ctx), &op.Txn{Then: []op.Op{
 		&op.Create{Path: path, Kind: op.Ephemeral, Parents: true}, &op.Check{Path: op.Root, If: op.Cond{Absent: true}},
 	}})
 	e, ok := errors.AsType[*op.Error](err)

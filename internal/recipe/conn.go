@@ -51,26 +51,12 @@ func CleanupFailed(c Conn, err error) {
 // for a waiter that may no longer send the transaction by which it leaves.
 func DeleteOwn(c Conn, paths ...string) error {
 	for _, path := range paths {
-		_, err := c.Do(c.Context(), &op.Delete{Path: path, If: op.Always})
+		_, err := c.Do(Finishing(c.Context()), &op.Delete{Path: path, If: op.Always})
 		if err != nil && !errors.Is(err, &op.Error{Code: op.NoNode}) {
 			return err
 		}
 	}
 	return nil
-}
-
-type wantedKey struct{}
-
-// WantedUntil returns ctx for an acquisition whose outcome must be known. Once wanted has ended, a
-// Conn may give it up if it has certainly had no effect.
-func WantedUntil(ctx, wanted context.Context) context.Context {
-	return context.WithValue(ctx, wantedKey{}, wanted)
-}
-
-// Wanted returns the second argument of WantedUntil, or nil.
-func Wanted(ctx context.Context) context.Context {
-	wanted, _ := ctx.Value(wantedKey{}).(context.Context)
-	return wanted
 }
 
 // Forfeiter is a Conn whose session can end as if it had expired.

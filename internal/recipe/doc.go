@@ -1,4 +1,4 @@
-// Package recipe has what all recipes share: [Conn], names and directories. Each folder below it has one algorithm:
+// Package recipe has what all recipes share: [Conn], [Role], names and directories. Each folder below it has one algorithm:
 //
 //	lock        locks, semaphores, elections and fence registers
 //	queue       queues with acknowledgements

@@ -7,8 +7,11 @@ func init() {
 			{"internal/front/access/finish.go", ` || len(op.AppendOp(nil, o)) > MaxFinishBytes+f.moved`, ``},
 		}, "test/whole:TestRateStillLimits"},
 		{"rate-ack-waits", "an acknowledgement waits behind the refused request for the next item", []edit{
-			{"coord/rate.go", `o.Verb() == op.VerbReceive || `, ``},
+			{"internal/recipe/queue/receive.go", `recipe.Acquiring(context.WithoutCancel(ctx))`, `context.WithoutCancel(ctx)`},
 		}, "test/whole:TestTeamFinishes"},
+		{"rate-run-waits", "the end of a run waits behind a refused acquisition", []edit{
+			{"internal/recipe/once/once.go", `_, err = r.o.conn.Do(recipe.Finishing(ctx),`, `_, err = r.o.conn.Do(ctx,`},
+		}, "test/whole:TestRateLetsEndsOvertake"},
 		{"rate-new-writes-first", "new writes take the rate from refused ones", []edit{
 			{"coord/pipeline.go", `c.resting = c.read == nil && p.rests.free.overRate != nil`, ``},
 		}, "test/whole:TestRateIsFair"},

@@ -178,7 +178,7 @@ func (d *Double) come(ctx context.Context, adopt Adopter) (*place, int, error) {
 		if err != nil {
 			return nil, 0, err
 		}
-		res, err := d.conn.Do(context.WithoutCancel(ctx), enter)
+		res, err := d.conn.Do(recipe.Acquiring(context.WithoutCancel(ctx)), enter)
 		switch e, _ := errors.AsType[*op.Error](err); {
 		case is(err, op.NodeExists): // another call of this session was faster
 		case e != nil && e.Outcome == op.Unknown:
@@ -223,7 +223,9 @@ func (d *Double) start(ctx context.Context) error {
 		return err
 	}
 	// Recognised by fsm/implicit.go, fsm/accepted.go, access/finish.go and treefile/recognise.go.
-	_, err = d.conn.Do(ctx, &op.Txn{If: []op.Op{&op.Check{Path: d.me(), If: op.Always}}, Then: []op.Op{&op.Create{Path: d.ready(), Data: d.size()}}})
+	_, err = d.conn.Do(recipe.Finishing(ctx), &op.Txn{
+		If: []op.Op{&op.Check{Path: d.me(), If: op.Always}}, Then: []op.Op{&op.Create{Path: d.ready(), Data: d.size()}},
+	})
 	return recipe.Unless(err, op.NodeExists)
 }
 

@@ -144,7 +144,7 @@ func (d *Double) leave(ctx context.Context, p *place) error {
 	own := op.Cond{Version: op.AnyVersion, Mzxid: p.token}
 	// Recognised by access/finish.go.
 	me, here := &op.Delete{Path: d.me(), If: own}, &op.Delete{Path: d.here(), If: own}
-	res, err := d.conn.Do(ctx, &op.Txn{Then: []op.Op{me, here, &op.Exists{Path: d.members()}, &op.Exists{Path: d.ready()}}})
+	res, err := d.conn.Do(recipe.Finishing(ctx), &op.Txn{Then: []op.Op{me, here, &op.Exists{Path: d.members()}, &op.Exists{Path: d.ready()}}})
 	switch {
 	case err == nil && res.Results[2].Stat.NumChildren == 0 && res.Results[3].Stat != nil:
 		return recipe.Unless(d.end(ctx), op.Denied) // otherwise whoever comes next ends the round
@@ -166,7 +166,7 @@ func (d *Double) leave(ctx context.Context, p *place) error {
 // unless the node has been changed.
 func (d *Double) deleteOwn(ctx context.Context, path string, token op.Zxid) (bool, error) {
 	for written := token; ; {
-		_, err := d.conn.Do(ctx, &op.Delete{Path: path, If: op.Cond{Version: op.AnyVersion, Mzxid: written}})
+		_, err := d.conn.Do(recipe.Finishing(ctx), &op.Delete{Path: path, If: op.Cond{Version: op.AnyVersion, Mzxid: written}})
 		e, _ := errors.AsType[*op.Error](err)
 		if !is(err, op.BadVersion) || e.Stat == nil {
 			return err == nil, recipe.Unless(err, op.NoNode)
@@ -210,12 +210,12 @@ func (d *Double) over(ctx context.Context, round op.Zxid) error {
 func (d *Double) end(ctx context.Context) error {
 	// Recognised by access/finish.go.
 	ready, members := &op.Delete{Path: d.ready(), If: op.Always}, &op.Delete{Path: d.members(), If: op.Always}
-	_, err := d.conn.Do(ctx, &op.Txn{
+	_, err := d.conn.Do(recipe.Finishing(ctx), &op.Txn{
 		If: []op.Op{&op.Check{Path: d.members(), If: op.Always}}, Then: []op.Op{members, ready}, Else: []op.Op{ready},
 	})
 	if is(err, op.NotEmpty) {
 		if n, _, countErr := d.count(ctx); n == 0 && countErr == nil {
-			_, err = d.conn.Do(ctx, ready)
+			_, err = d.conn.Do(recipe.Finishing(ctx), ready)
 		}
 	}
 	return recipe.Unless(recipe.Unless(err, op.NoNode), op.NotEmpty)

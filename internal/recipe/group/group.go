@@ -87,13 +87,13 @@ func (g *Group) create(ctx context.Context, id string, data []byte) (Member, err
 	var err error
 	for range races {
 		var res *op.Result
-		if res, err = g.conn.Do(ctx, member); err == nil {
+		if res, err = g.conn.Do(recipe.Acquiring(ctx), member); err == nil {
 			return Member{id, data, *res.Stat}, nil
 		}
 		if !is(err, op.NoNode) {
 			return Member{}, err
 		}
-		if res, err = g.conn.Do(ctx, &op.Txn{Then: []op.Op{dir, member}}); err == nil {
+		if res, err = g.conn.Do(recipe.Acquiring(ctx), &op.Txn{Then: []op.Op{dir, member}}); err == nil {
 			return Member{id, data, *res.Results[1].Stat}, nil
 		}
 		if !is(err, op.NodeExists) {
@@ -120,7 +120,7 @@ func (g *Group) update(ctx context.Context, id string, data []byte, replace, ane
 			Detail: id + " belongs to " + m.Stat.EphemeralOwner.String() + "; use another id, or replace it",
 		}
 	}
-	res, err := g.conn.Do(ctx, &op.Txn{Then: []op.Op{
+	res, err := g.conn.Do(recipe.Acquiring(ctx), &op.Txn{Then: []op.Op{
 		&op.Delete{Path: path, If: unchanged, Recursive: true},
 		&op.Create{Path: path, Data: data, Kind: op.Ephemeral},
 	}})
@@ -198,7 +198,7 @@ func (g *Group) Quit(ctx context.Context, m Member) (err error) {
 func (g *Group) remove(ctx context.Context, m Member) error {
 	cond := op.Cond{Version: op.AnyVersion, Mzxid: m.Stat.Mzxid}
 	// Recognised by access/finish.go.
-	_, err := g.conn.Do(ctx, &op.Delete{Path: op.Join(g.dir, m.ID), If: cond})
+	_, err := g.conn.Do(recipe.Finishing(ctx), &op.Delete{Path: op.Join(g.dir, m.ID), If: cond})
 	return err
 }
 

@@ -65,9 +65,11 @@ var recreateFrom uint64 = op.HighSequence
 // it as the last one.
 func (l *waitQueue) minHoldPath() string { return l.dir + "/" + locknode.MinHold }
 
-// do executes o. It ignores the caller's context, because the outcome must be known. It ends with the session, which
-// also deletes all nodes that o may have created.
-func (l *waitQueue) do(o op.Op) (*op.Result, error) { return l.conn.Do(l.conn.Context(), o) }
+// do executes a step of a participant that has entered. It ignores the caller's context, because the
+// outcome must be known. It ends with the session, which also deletes all nodes that o may have created.
+func (l *waitQueue) do(o op.Op) (*op.Result, error) {
+	return l.conn.Do(recipe.Finishing(l.conn.Context()), o)
+}
 
 // enter creates a node at the end of the wait queue, whose name begins with prefix, and reads its position, in one
 // transaction. The operations of before leave an earlier position in the same transaction. If that position no longer
@@ -75,7 +77,7 @@ func (l *waitQueue) do(o op.Op) (*op.Result, error) { return l.conn.Do(l.conn.Co
 // The same applies to the directory of the history.
 func (l *waitQueue) enter(ctx context.Context, prefix string, record []byte, before ...op.Op) (*queuePosition, error) {
 	o := l.enterTxn(prefix, record, before)
-	res, err := l.conn.Do(recipe.WantedUntil(l.conn.Context(), ctx), o)
+	res, err := l.conn.Do(recipe.Acquiring(recipe.WantedUntil(l.conn.Context(), ctx)), o)
 	if errors.Is(err, &op.Error{Code: op.SequenceExhausted}) {
 		return l.recreate(prefix, record, before...)
 	}
@@ -157,7 +159,7 @@ func (l *waitQueue) recreate(prefix string, record []byte, before ...op.Op) (*qu
 	}
 	again := append(before, &op.Delete{Path: l.dir, If: op.Always})
 	o := &op.Txn{Then: l.enterOps(prefix, record, append(again, l.createDirs()...))}
-	res, err := l.do(o)
+	res, err := l.conn.Do(recipe.Acquiring(l.conn.Context()), o)
 	if err != nil {
 		return nil, err
 	}

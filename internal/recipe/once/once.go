@@ -106,7 +106,7 @@ type Run struct {
 // doesn't start the job again if a run in this period was started and not finished. If the job must not be started now,
 // the error is a *Taken.
 func (o *Once) Begin(ctx context.Context, owner string, every time.Duration, atMostOnce bool) (*Run, error) {
-	res, err := attempt.Do(ctx, o.conn, func() ([]op.Op, error) {
+	res, err := attempt.Do(recipe.Acquiring(ctx), o.conn, func() ([]op.Op, error) {
 		s, err := o.look(ctx, op.ReadOptions{Level: op.Linearizable})
 		if err != nil {
 			return nil, err
@@ -153,7 +153,7 @@ func (r *Run) End(ctx context.Context, status string, failed bool) error {
 	}
 	mine := op.Cond{Version: op.AnyVersion, Mzxid: r.Token}
 	// Recognised by fsm/accepted.go, access/finish.go and treefile/recognise.go.
-	_, err = r.o.conn.Do(ctx, &op.Txn{Then: []op.Op{
+	_, err = r.o.conn.Do(recipe.Finishing(ctx), &op.Txn{Then: []op.Op{
 		&op.Delete{Path: r.o.at(RunNode), If: mine},
 		&op.Create{Path: r.o.at(LastNode), Data: data, Replace: true},
 	}})
@@ -182,7 +182,7 @@ func (r *Run) Undo(ctx context.Context) error {
 	mine := op.Cond{Version: op.AnyVersion, Mzxid: r.Token}
 	// Recognised by access/finish.go.
 	run := &op.Delete{Path: r.o.at(RunNode), If: mine}
-	_, err := r.o.conn.Do(ctx, &op.Txn{
+	_, err := r.o.conn.Do(recipe.Finishing(ctx), &op.Txn{
 		If:   []op.Op{&op.Check{Path: r.o.at(PeriodNode), If: mine}},
 		Then: []op.Op{run, &op.Delete{Path: r.o.at(PeriodNode), If: mine}},
 		Else: []op.Op{run},
@@ -193,7 +193,7 @@ func (r *Run) Undo(ctx context.Context) error {
 // Abandon ends the run as unfinished, as the end of its session would. That needs no rights. The
 // error is not_holder if this is no longer the current run.
 func (r *Run) Abandon(ctx context.Context) error {
-	_, err := r.o.conn.Do(ctx, &op.Delete{Path: r.o.at(RunNode), If: op.Cond{Version: op.AnyVersion, Mzxid: r.Token}})
+	_, err := r.o.conn.Do(recipe.Finishing(ctx), &op.Delete{Path: r.o.at(RunNode), If: op.Cond{Version: op.AnyVersion, Mzxid: r.Token}})
 	return r.unlessCurrent(err)
 }
 

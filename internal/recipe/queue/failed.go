@@ -53,7 +53,7 @@ func (q *Queue) setAside(ctx context.Context, id string, claim op.Zxid, data []b
 	}
 	// Recognised by fsm/accepted.go and access/finish.go.
 	move := func(to string) error {
-		_, err := q.conn.Do(ctx, &op.Txn{Then: []op.Op{
+		_, err := q.conn.Do(recipe.Finishing(ctx), &op.Txn{Then: []op.Op{
 			exactly(q.claim(id), claim), &op.Delete{Path: q.item(id), If: op.Always, Recursive: true}, &op.Delete{Path: q.count(id), If: op.Always},
 			&op.Create{Path: q.aside(to), Data: data}, &op.Create{Path: q.about(to), Data: about},
 		}})
@@ -79,7 +79,7 @@ func staysInQueue(err error) bool { return is(err, op.QuotaExceeded) || is(err, 
 func (q *Queue) makeFailed(ctx context.Context) error {
 	ops, err := q.makingFailed(ctx)
 	if err == nil {
-		_, err = q.conn.Do(ctx, &op.Txn{Then: ops})
+		_, err = q.conn.Do(recipe.Finishing(ctx), &op.Txn{Then: ops})
 	}
 	return recipe.Unless(err, op.NodeExists)
 }

@@ -325,7 +325,7 @@ func (q *Queue) endWithItem(ctx context.Context, id string, claim op.Zxid, o *op
 	if err := recipe.CheckName(id); err != nil {
 		return err
 	}
-	_, err := q.conn.Do(ctx, o)
+	_, err := q.conn.Do(recipe.Finishing(ctx), o)
 	if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.NoNode && e.Path == q.item(id) {
 		rest := []op.Op{exactly(q.claim(id), claim), q.counting(id), &op.Delete{Path: q.count(id), If: op.Always}}
 		if err := q.end(ctx, id, &op.Txn{Then: rest}); err != nil {
@@ -340,7 +340,7 @@ func (q *Queue) end(ctx context.Context, id string, o *op.Txn) error {
 	if err := recipe.CheckName(id); err != nil {
 		return err
 	}
-	_, err := q.conn.Do(ctx, o)
+	_, err := q.conn.Do(recipe.Finishing(ctx), o)
 	return q.ended(id, err)
 }
 

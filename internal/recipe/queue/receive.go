@@ -217,7 +217,7 @@ func (r *receipt) commit(ctx context.Context, ops ...op.Op) (*op.Result, error) 
 	if r.place != nil {
 		ops = append(ops, r.place.Leaving())
 	}
-	res, err := r.conn.Do(context.WithoutCancel(ctx), &op.Txn{Then: ops})
+	res, err := r.conn.Do(recipe.Acquiring(context.WithoutCancel(ctx)), &op.Txn{Then: ops})
 	if err == nil {
 		r.place = nil
 	}

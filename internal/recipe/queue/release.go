@@ -36,7 +36,7 @@ func (q *Queue) Lost(ctx context.Context, d *Delivery) error {
 
 // Abandon ends a receipt of this session without a delay, as the end of the session would. That needs no rights.
 func (q *Queue) Abandon(ctx context.Context, id string, claim op.Zxid) error {
-	_, err := q.conn.Do(ctx, exactly(q.claim(id), claim))
+	_, err := q.conn.Do(recipe.Finishing(ctx), exactly(q.claim(id), claim))
 	return q.ended(id, err)
 }
 

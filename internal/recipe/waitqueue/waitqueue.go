@@ -32,7 +32,7 @@ func Enter(ctx context.Context, c recipe.Conn, thing string) (*Place, error) {
 	dir := Dir + thing
 	// Recognised by fsm/accepted.go.
 	me := &op.Create{Path: dir + "/w-", Kind: op.Ephemeral, Sequence: true}
-	res, err := c.Do(recipe.WantedUntil(c.Context(), ctx), &op.Txn{
+	res, err := c.Do(recipe.Acquiring(recipe.WantedUntil(c.Context(), ctx)), &op.Txn{
 		If:   []op.Op{&op.Check{Path: dir, If: op.Always}},
 		Then: []op.Op{me, &op.Rank{Of: 1}},
 		Else: []op.Op{&op.Create{Path: dir, Kind: op.Container, Parents: true}, me, &op.Rank{Of: 2}},
