@@ -108,7 +108,7 @@ func (e *engine) use(c *contact) {
 	e.cfg.accepted()
 	e.cfg.finder.trust(c.to.addr)
 	e.attach(c.link, c.to, c.welcome, c.greeted)
-	e.beginVigil(c.handshake)
+	e.resetDetector(c.handshake)
 	e.cfg.finder.followNames()
 }
 
@@ -221,10 +221,7 @@ func (e *engine) greet(ctx context.Context, c *contact) (err error) {
 	defer context.AfterFunc(ctx, l.close)()
 	// Before the write, because the session's deadline must count from no later than the member's does.
 	c.greeted = time.Now()
-	if err := l.write(frame.Append(nil, e.greeting()), limit); err != nil {
-		return err
-	}
-	w, err := e.welcome(l)
+	w, err := sayHello(l, e.greeting(), limit)
 	if err != nil {
 		return err
 	}
@@ -274,13 +271,22 @@ func newNonce() uint64 {
 	return binary.BigEndian.Uint64(b[:]) | 1
 }
 
-// welcome waits for the response to Hello.
-func (e *engine) welcome(l transport) (*frame.Welcome, error) {
+// exchange sends f on a connection that has no other request, and returns the response. limit is
+// only for the write: to end the wait, close l.
+func exchange(l transport, f frame.Frame, limit time.Duration) (frame.Frame, error) {
+	if err := l.write(frame.Append(nil, f), limit); err != nil {
+		return nil, err
+	}
 	message, err := l.read()
 	if err != nil {
 		return nil, err
 	}
-	f, err := frame.FromServer(message).Next()
+	return frame.FromServer(message).Next()
+}
+
+// sayHello is exchange for the first request of a connection.
+func sayHello(l transport, h *frame.Hello, limit time.Duration) (*frame.Welcome, error) {
+	f, err := exchange(l, h, limit)
 	if err != nil {
 		return nil, err
 	}

@@ -81,7 +81,7 @@ func (l *sessionDeadline) stopBy() time.Time { return l.until.Add(-min(l.ttl/6, 
 // interval returns the time between two keep-alives.
 func (l *sessionDeadline) interval() time.Duration { return l.ttl / pingsPerTTL }
 
-// doubtful reports whether a confirmation is overdue at now: about three keep-alives have no response.
-func (l *sessionDeadline) doubtful(now time.Time) bool {
+// unconfirmed reports whether a confirmation is overdue at now: about three keep-alives have no response.
+func (l *sessionDeadline) unconfirmed(now time.Time) bool {
 	return l.until.Sub(now) < l.ttl-3*l.interval()
 }

@@ -37,16 +37,8 @@ type redialBudget struct {
 	full time.Time // when all tokens are back
 }
 
-func (b *redialBudget) take() bool { return b.takeAbove(0) }
-
-func (b *redialBudget) spent() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return time.Until(b.full) > (redialBurst-1)*redialRefill
-}
-
-// takeAbove takes a token if reserve tokens remain.
-func (b *redialBudget) takeAbove(reserve int) bool {
+// take takes a token if reserve tokens remain.
+func (b *redialBudget) take(reserve int) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := time.Now()
@@ -86,8 +78,6 @@ type dials struct {
 	redial  <-chan time.Time // nil if there are none
 	budget  *redialBudget
 	reserve int // of the budget
-
-	redialed atomic.Bool // handshakes read it in their own goroutines
 
 	pending         []*contact // oldest first
 	dialed, greeted chan *contact
@@ -160,19 +150,15 @@ func (d *dials) dialFirst(list *[]target) bool {
 }
 
 // shakeHands dials c. Redials slow the other handshakes down, and if all timed out, the next round
-// would fare no better. So beside redials, one that is under way gets more time.
+// would fare no better. So beside redials, one that is under way gets three times the limit.
 func (d *dials) shakeHands(c *contact, redials bool) {
-	ctx, cancel := context.WithTimeout(d.ctx, d.limit)
-	if redials {
-		cancel()
-		ctx, cancel = context.WithTimeout(d.ctx, 3*d.limit)
-		defer time.AfterFunc(d.limit, func() {
-			if !c.underWay.Load() || (d.budget.spent() && !d.redialed.Load()) {
-				cancel()
-			}
-		}).Stop()
-	}
+	ctx, cancel := context.WithTimeout(d.ctx, 3*d.limit)
 	defer cancel()
+	defer time.AfterFunc(d.limit, func() {
+		if !redials || !c.underWay.Load() {
+			cancel()
+		}
+	}).Stop()
 
 	c.link, c.err = d.e.dial(ctx, c.to, func(n int) {
 		if c.inUse.Load() {
@@ -197,12 +183,10 @@ func (d *dials) progresses(c *contact) bool {
 
 // dialAgain doesn't wait for learned endpoints, which may be out of reach from behind a balancer.
 func (d *dials) dialAgain() {
-	dueAnyway := len(d.queue) > 0 && !d.isLearned(d.queue[0])
-	if dueAnyway || !d.needed() || !d.budget.takeAbove(d.reserve) {
+	if !d.needed() || !d.budget.take(d.reserve) {
 		return
 	}
 
-	d.redialed.Store(true)
 	if len(d.again) == 0 {
 		ctx, cancel := context.WithTimeout(d.ctx, lookupTime)
 		defer cancel()

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
+	"github.com/coord-kv/coord/op"
 )
 
 // balancer is one address in front of a fake service. Its methods are for the goroutine of the test.
@@ -17,6 +20,8 @@ type balancer struct {
 	links []*balancedLink
 	dials int
 	next  func(dial int) fate
+
+	other func(addr string) fate // of endpoints other than the balancer; by default, they are out of reach
 }
 
 // fate is what becomes of a new connection.
@@ -69,11 +74,13 @@ func behindBalancer(t *testing.T) (*balancer, *Client) {
 }
 
 func (b *balancer) dial(ctx context.Context, to target, alive func(int)) (transport, error) {
-	f := deadMember // learned endpoints are out of reach
+	f := deadMember
 	b.mu.Lock()
 	if to.Host == "fake" {
 		b.dials++
 		f = b.next(b.dials)
+	} else if b.other != nil {
+		f = b.other(to.addr)
 	}
 	b.mu.Unlock()
 
@@ -111,6 +118,18 @@ func (b *balancer) dialed() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.dials
+}
+
+// elsewhere sets the fate of connections that don't go to the balancer.
+func (b *balancer) elsewhere(other func(addr string) fate) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.other = other
+}
+
+// addEndpoint gives the client a list of endpoints, where it has only the balancer.
+func addEndpoint(t *testing.T, c *Client, host string) {
+	c.cfg.finder.configured = append(c.cfg.finder.configured, must(endpoint.Parse(host, false))(t))
 }
 
 func muteLink(l *balancedLink) { l.mute = true }
@@ -199,6 +218,130 @@ func TestSlowHandshakeGoesOn(t *testing.T) {
 		if state := s.State(); state.Phase != Connected || b.dialed() > 2 {
 			t.Errorf("after %d dials the session is %+v, want it connected after at most two", b.dialed(), state)
 		}
+	})
+}
+
+// The outage of a Client's watch doesn't use up the dials that a session needs to keep its grants.
+func TestSessionHasItsOwnDials(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, c := behindBalancer(t)
+		watchRoot(t, &c.tree)
+		b.fault(muteLink, func(int) fate { return deadMember })
+		time.Sleep(time.Minute)
+		b.fault(func(*balancedLink) {}, func(int) fate { return fate{member: "n1"} })
+		time.Sleep(6 * time.Second)
+
+		s := must(c.Session(t.Context()))(t)
+		sessions := b.links[len(b.links)-1]
+		b.fault(func(l *balancedLink) { l.mute = l == sessions }, func(dial int) fate {
+			if dial == 9 {
+				return fate{member: "n2"}
+			}
+			return deadMember
+		})
+
+		until := s.ValidUntil()
+		time.Sleep(time.Until(until) - s.TTL()/3)
+		if !s.ValidUntil().After(until) {
+			t.Errorf("the session isn't confirmed after %d dials, want it at the ninth", b.dialed())
+		}
+	})
+}
+
+// A silent address delays one connection, and not each second one.
+func TestOvertakenAddressComesLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, c := behindBalancer(t)
+		addEndpoint(t, c, "healthy")
+		b.elsewhere(func(string) fate { return fate{member: "n2"} })
+		b.fault(muteLink, func(int) fate { return deadMember })
+
+		for range 20 {
+			e := newEngine(t.Context(), c.cfg, nil)
+			if err := e.join(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			e.close()
+		}
+		if b.dialed() != 1 {
+			t.Errorf("20 connections dialed the silent address %d times, want once", b.dialed())
+		}
+	})
+}
+
+// While the balancer is down, a member that the client has learned of refuses it during an election.
+// Redials of the balancer must not keep the client from asking that member again.
+func TestLearnedMemberIsTriedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, c := behindBalancer(t)
+		s := must(c.Session(t.Context()))(t)
+		c.cfg.finder.learn([]string{"pod"})
+
+		elected := time.Now().Add(time.Second)
+		b.elsewhere(func(string) fate {
+			if time.Now().Before(elected) {
+				return fate{err: op.Errorf(op.NoQuorum, "there is no leader")}
+			}
+			return fate{member: "n2"}
+		})
+		b.fault((*balancedLink).close, func(int) fate { return deadMember })
+
+		time.Sleep(4 * time.Second)
+		if state := s.State(); state.Phase != Connected {
+			t.Errorf("after %d dials of the balancer the session is %+v, want it connected", b.dialed(), state)
+		}
+	})
+}
+
+// A proxy may begin the handshake for a dead member. With a list of endpoints, there are no redials
+// that could have slowed it down, so it must not delay the next round.
+func TestStuckHandshakeInList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, c := behindBalancer(t)
+		addEndpoint(t, c, "restarting")
+		s := must(c.Session(t.Context()))(t)
+
+		restarted := time.Now().Add(time.Second)
+		b.elsewhere(func(string) fate {
+			if time.Now().Before(restarted) {
+				return fate{err: errDown}
+			}
+			return fate{member: "n2"}
+		})
+		b.fault((*balancedLink).close, func(int) fate { return fate{handshake: time.Hour, underWay: true} })
+
+		time.Sleep(4 * time.Second)
+		if state := s.State(); state.Phase != Connected {
+			t.Errorf("the session is %+v, want it connected in the second round", state)
+		}
+	})
+}
+
+// In a process with a low CPU limit, redials would make the handshakes of all its sessions time out.
+// Its timers are late.
+func TestStarvedProcessDoesntRedial(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, c := behindBalancer(t)
+		must(c.Session(t.Context()))(t)
+		b.fault(func(*balancedLink) {}, func(int) fate { return deadMember })
+
+		timer := make(chan time.Time)
+		d := c.e.newDials(t.Context(), c.cfg.finder.round(t.Context(), ""), hedgeDelay)
+		d.redial, d.needed = timer, func() bool { return true }
+		go func() {
+			d.next()
+			d.close()
+		}()
+
+		time.Sleep(time.Second)
+		for i, lateness := range []time.Duration{2 * maxLateness, 0} {
+			timer <- time.Now().Add(-lateness)
+			synctest.Wait()
+			if b.dialed() != i+1 {
+				t.Errorf("%d dials after a timer that is %v late, want %d", b.dialed(), lateness, i+1)
+			}
+		}
+		time.Sleep(dialTime)
 	})
 }
 

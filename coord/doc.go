@@ -44,14 +44,9 @@
 //
 // # Connections
 //
-// The client resolves host names for each attempt, and tries each address of a name. Between attempts it waits for a random
-// time: first up to 10 ms, then up to a limit that doubles from 100 ms to 2 s. TLS settings, proxies and dialers apply both
-// to the WebSocket and to [Ask].
-//
-// A client that waits for something sends a ping after 2 s of silence; every received byte ends the silence. If the response
-// takes more than half a second and another member responds first, the client continues there. A Session does the same if a
-// keep-alive stays unconfirmed for two fifths of its timeout, but at least 5 s. With only one address, or while a write is in
-// progress, the client reconnects after 10 s of silence, and a Session after two fifths of its timeout if that is shorter.
+// The client leaves a member that is silent, or that confirms no keep-alive, as soon as another one
+// responds. docs/failover.md has the rules and times. TLS settings, proxies and dialers apply both to
+// the WebSocket and to [Ask].
 //
 // If a member has refused a watch for a second, the client tries all its watches at the others, on a
 // second connection, and moves to one that admits them. It repeats that after pauses that grow to a
@@ -72,3 +67,23 @@
 // Parallel writes of a Session can fail with the code window_full if the limit session_results was
 // lowered, or if transactions suddenly read much more than those just before them.
 package coord
+
+// The files. A Client and each Session have an engine, which runs a pipeline over a WebSocket.
+// Only Ask, Do and Backup use HTTP.
+//
+//	client, session, keeper, stopping, farewell    open and close them
+//	options, environment, token, tls               settings and credentials
+//	tree, txn, listing, cache                      the calls; call and consistency have their options
+//	types, contender, errors, state, stats         what calls return
+//	conn, copy, endure                             the interface of the recipes
+//
+//	engine, enginecalls, inbound, outbound         the lock, the entry points, the reader and the writer
+//	pipeline, holdback, backoff, rate              what to send and when, without I/O
+//	subscription, watchset, poll, room             one watch, all of them, and a member that is full
+//	connect, dials, silence, deadline, outage      the failover of the WebSocket, and a session's time
+//	transport                                      the WebSocket itself
+//
+//	ask, backup, request                           HTTP requests
+//	failover, probe, pool, outcome                 their failover, and whether a write has taken effect
+//
+//	endpointset, names, route, release             for both: addresses, DNS, proxies, a member's release

@@ -3,7 +3,6 @@ package coord
 import (
 	"context"
 	"maps"
-	"math/rand/v2"
 	"net"
 	"net/url"
 	"slices"
@@ -41,7 +40,7 @@ type endpointSet struct {
 	proven bool // it has answered
 	silent bool // a request has timed out since the last answer
 
-	doubted time.Time // when silent was last set
+	silentAt time.Time // when silent was last set
 }
 
 // avoidTime is how long an address comes last after a failure. Without a limit, a member that has
@@ -91,8 +90,8 @@ func (f *endpointSet) timedOut(e endpoint.Endpoint) {
 	f.first = (f.first + 1) % len(f.configured)
 
 	// On a slow link, a probe before each request would make each one time out.
-	if time.Since(f.doubted) > avoidTime {
-		f.doubted = time.Now()
+	if time.Since(f.silentAt) > avoidTime {
+		f.silentAt = time.Now()
 		f.proven, f.silent = false, true
 	}
 }
@@ -239,19 +238,3 @@ func (f *endpointSet) shuffled(all []target) []target {
 	}
 	return all
 }
-
-const (
-	backoffBase = 25 * time.Millisecond
-	backoffCap  = 2 * time.Second
-	firstPause  = 10 * time.Millisecond // limit before the first new attempt to connect, because another member can usually serve
-)
-
-// backoff returns how long to wait before the next attempt. failures is the number of failures so far, at least 1. The
-// time is random, from zero to a maximum that doubles with each failure ("full jitter"), so that clients that failed
-// together don't return together.
-func backoff(failures int, limit time.Duration, float func() float64) time.Duration {
-	most := min(backoffBase<<min(failures, 16), backoffCap, limit)
-	return time.Duration(float() * float64(most))
-}
-
-func randomFloat() float64 { return rand.Float64() }

@@ -3,6 +3,7 @@ package coord
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"slices"
@@ -15,7 +16,7 @@ import (
 // Names are resolved for each round, and all addresses behind them are tried, the one that failed last.
 func TestRoundsResolve(t *testing.T) {
 	addrs := []string{"10.0.0.1", "10.0.0.2"}
-	f := &endpointSet{float: randomFloat, names: newNameCache(func(_ context.Context, host string) ([]string, error) {
+	f := &endpointSet{float: rand.Float64, names: newNameCache(func(_ context.Context, host string) ([]string, error) {
 		if host == "gone" {
 			return nil, errors.New("no such host")
 		}
@@ -67,7 +68,7 @@ func TestRoundsWithProxy(t *testing.T) {
 // Endpoints that are learned from members never weaken the security of connections.
 func TestLearnsNoPlainEndpoints(t *testing.T) {
 	e, _ := endpoint.Parse("https://a", false)
-	f := &endpointSet{configured: []endpoint.Endpoint{e}, float: randomFloat}
+	f := &endpointSet{configured: []endpoint.Endpoint{e}, float: rand.Float64}
 	f.learn([]string{"http://b", "https://c"})
 	if len(f.learned) != 1 || f.learned[0].Host != "c" {
 		t.Errorf("it learned %v", f.learned)

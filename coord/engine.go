@@ -57,7 +57,7 @@ type engine struct {
 	refusedAt time.Time // when members began to refuse the token; zero while they accept it
 
 	whyLeaving error // valid while leaving is set
-	vigil
+	detector
 	redials redialBudget
 	search  search
 
@@ -184,9 +184,9 @@ func (e *engine) serve(l transport) {
 	defer stop()
 	ctx, quit := context.WithCancel(e.life)
 	var helpers sync.WaitGroup
-	scout := func() { helpers.Go(func() { e.scout(ctx, l) }) }
+	tryOthers := func() { helpers.Go(func() { e.tryOthers(ctx, l) }) }
 	search := func() { helpers.Go(func() { e.searchRoom(ctx) }) }
-	helpers.Go(func() { e.write(ctx, l, scout, search) })
+	helpers.Go(func() { e.write(ctx, l, tryOthers, search) })
 	err := e.read(l)
 	l.close()
 	quit()
@@ -256,7 +256,7 @@ func (e *engine) stateLocked() State {
 	case e.open == nil:
 	case e.link == nil:
 		s.Phase, s.Err = Suspended, e.lastErr
-	case e.lease.doubtful(time.Now()):
+	case e.lease.unconfirmed(time.Now()):
 		s.Phase, s.Err = Suspended, errUnconfirmed
 	}
 	return s

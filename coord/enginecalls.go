@@ -124,13 +124,6 @@ func (e *engine) closing() error {
 	return interrupt("", false, ErrClosed, nil)
 }
 
-// position returns the newest position in a response or event.
-func (e *engine) position() op.Zxid {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.seen
-}
-
 // pathOf returns the path of an operation, or "" if it has several paths or none.
 func pathOf(o op.Op) string {
 	switch x := o.(type) {

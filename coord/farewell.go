@@ -84,20 +84,10 @@ func (e *engine) sayBye(ctx context.Context, t target) error {
 	defer l.close()
 	defer context.AfterFunc(ctx, l.close)()
 	hello := e.greeting()
-	if err := l.write(frame.Append(nil, hello), helloTime); err != nil {
+	if _, err := sayHello(l, hello, helloTime); err != nil {
 		return err
 	}
-	if _, err := e.welcome(l); err != nil {
-		return err
-	}
-	if err := l.write(frame.Append(nil, byeFrame(hello.ID+1, e.lostSession())), helloTime); err != nil {
-		return err
-	}
-	message, err := l.read()
-	if err != nil {
-		return err
-	}
-	f, err := frame.FromServer(message).Next()
+	f, err := exchange(l, byeFrame(hello.ID+1, e.lostSession()), helloTime)
 	if err != nil {
 		return err
 	}

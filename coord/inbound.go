@@ -53,7 +53,9 @@ func (e *engine) handle(f frame.Frame) error {
 		e.seen = max(e.seen, f.Info.Zxid)
 		if f.Result != nil {
 			e.seen = max(e.seen, f.Result.Zxid)
-			e.forgetPosition(f.Result.Err)
+			if err := f.Result.Err; err != nil && err.Code == op.ClusterChanged {
+				e.seen = 0 // the cluster was restored from a backup, so the old zxid is no longer valid
+			}
 		}
 		if s := e.p.watches.byID(f.ID); s != nil && f.Result != nil {
 			return e.awaited(s, f)
@@ -80,13 +82,6 @@ func (e *engine) handle(f frame.Frame) error {
 		e.watchFrame(f)
 	}
 	return nil
-}
-
-// forgetPosition resets e.seen if err says that the cluster was restored from a backup: the old zxid is no longer valid.
-func (e *engine) forgetPosition(err *op.Error) {
-	if err != nil && err.Code == op.ClusterChanged {
-		e.seen = 0
-	}
 }
 
 func (e *engine) follow(v verdict, r *op.Result) error {

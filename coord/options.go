@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/url"
@@ -124,7 +125,7 @@ func WithProxy(proxy func(*http.Request) (*url.URL, error)) Option {
 
 // newConfig applies the options, then the defaults.
 func newConfig(opts []Option) (*config, error) {
-	c := &config{float: randomFloat, asleep: suspend.Total, counters: newCounters(), sockets: map[string]*http.Client{}}
+	c := &config{float: rand.Float64, asleep: suspend.Total, counters: newCounters(), sockets: map[string]*http.Client{}}
 	for _, o := range opts {
 		o(c)
 	}

@@ -8,8 +8,8 @@ import (
 )
 
 // write sends messages and pings until the connection breaks. To have other members tried, it calls
-// scout if this one is silent, and search if it is full.
-func (e *engine) write(ctx context.Context, l transport, scout, search func()) {
+// tryOthers if this one is silent, and search if it is full.
+func (e *engine) write(ctx context.Context, l transport, tryOthers, search func()) {
 	limit := e.writeLimit()
 	var buf []byte
 	timer := time.NewTimer(0)
@@ -19,7 +19,7 @@ func (e *engine) write(ctx context.Context, l transport, scout, search func()) {
 		if cap(buf) > 16*batchBytes {
 			buf = nil
 		}
-		message, probe, wait := e.outgoing(buf[:0], scout, search)
+		message, probe, wait := e.outgoing(buf[:0], tryOthers, search)
 		buf = message
 		if wait < 0 || (probe && l.ping(limit) != nil) || (len(message) > 0 && l.write(message, limit) != nil) {
 			// This makes read fail, after which serve cleans up.
@@ -51,7 +51,7 @@ func (e *engine) writeLimit() time.Duration {
 
 // outgoing returns the next message, whether to send a WebSocket ping, and how long to wait at most if the message is empty.
 // If wait is negative, the connection must be closed.
-func (e *engine) outgoing(b []byte, scout, search func()) (message []byte, probe bool, wait time.Duration) {
+func (e *engine) outgoing(b []byte, tryOthers, search func()) (message []byte, probe bool, wait time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	now := time.Now()
@@ -72,12 +72,8 @@ func (e *engine) outgoing(b []byte, scout, search func()) (message []byte, probe
 			return nil, false, -1
 		}
 		until(next)
-		due, next := e.checkDoubt(now)
-		if due {
-			scout()
-		}
-		if !next.IsZero() {
-			until(next)
+		if e.checkSuspicion(now, until) {
+			tryOthers()
 		}
 	}
 	// After Goaway, no request is sent. The engine waits for open ones, because closing could make their outcome unknown.

@@ -285,7 +285,7 @@ type verdict uint8
 
 const (
 	fine  verdict = iota
-	pause         // a request was refused, and is sent again after a pause; see rest.go
+	pause         // a request was refused, and is sent again after a pause; see backoff.go
 	move          // continue on another connection: this member can't serve now, or an outcome must be determined
 )
 

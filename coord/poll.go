@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/protocol/borrowed"
 	"github.com/coord-kv/coord/op"
 )
@@ -24,14 +25,6 @@ const (
 )
 
 func (p roomPolicy) polls() bool { return p == waitThenPoll || p == pollAtOnce }
-
-// watchPolicy returns the policy of a program's own Watch.
-func (e *engine) watchPolicy() roomPolicy {
-	if e.open == nil {
-		return waitForEver
-	}
-	return waitThenFail
-}
 
 // recipePolicy lets the recipes of a session poll at once. If they waited, a holder wouldn't notice
 // its loss, nor a waiter its turn. Giving the lock up instead would let any client that fills the
@@ -87,10 +80,8 @@ func (s *subscription) nextOrGap(ctx context.Context) (item, error) {
 	if err != errNoWatch {
 		return it, err
 	}
-	select {
-	case <-time.After(s.e.pollPause()):
-		return item{}, err
-	case <-ctx.Done():
-		return item{}, ctx.Err()
+	if wakeup.Sleep(ctx, s.e.pollPause()) != nil {
+		err = ctx.Err()
 	}
+	return item{}, err
 }

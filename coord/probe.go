@@ -73,7 +73,7 @@ func (c *config) sendHedged(ctx context.Context, e endpoint.Endpoint, r *Request
 	}
 
 	if twice.Load() {
-		return result.got, withDoubt(r, result.err)
+		return result.got, markSentTwice(r, result.err)
 	}
 	return result.got, result.err
 }
@@ -102,7 +102,7 @@ func (c *config) betterPool(ctx context.Context, silent *pool) *pool {
 	defer stop()
 	var probes sync.WaitGroup
 	var found atomic.Pointer[pool]
-	for previous := silent; ctx.Err() == nil && c.pools.probes.take(); {
+	for previous := silent; ctx.Err() == nil && c.pools.probes.take(0); {
 		c.finder.avoid(c.pools.state(previous).addr)
 		p := c.newPool(silent.at)
 		previous = p

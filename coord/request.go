@@ -99,7 +99,7 @@ func (c *config) send(ctx context.Context, e endpoint.Endpoint, r *Request) (*An
 		a, err = c.exchange(ctx, e, r)
 	}
 	if replayed.Load() {
-		err = withDoubt(r, err)
+		err = markSentTwice(r, err)
 	}
 
 	member := ""

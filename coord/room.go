@@ -161,11 +161,7 @@ func (e *engine) tryRoom(ctx context.Context, t target, cluster uint64, watches 
 
 // takeRoom returns nil if l leads to a member of the cluster, which admits all the watches at once.
 func (e *engine) takeRoom(l transport, cluster uint64, watches []frame.Watch) error {
-	hello := &frame.Hello{ID: 1, Client: clientName, Credentials: e.cfg.credentials}
-	if err := l.write(frame.Append(nil, hello), helloTime); err != nil {
-		return err
-	}
-	w, err := e.welcome(l)
+	w, err := sayHello(l, &frame.Hello{ID: 1, Client: clientName, Credentials: e.cfg.credentials}, helloTime)
 	switch {
 	case err != nil:
 		return err

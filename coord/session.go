@@ -9,7 +9,6 @@ import (
 
 	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/internal/protocol/frame"
-	"github.com/coord-kv/coord/op"
 )
 
 // Session is a client with a session. When the session ends, its ephemeral nodes are deleted. Its writes take effect in the
@@ -35,13 +34,7 @@ func newSession(ctx context.Context, c *Client, opts []SessionOption) *Session {
 }
 
 // ID returns the session's ID, such as "s-1c".
-func (s *Session) ID() string { return s.number().String() }
-
-func (s *Session) number() op.SessionID {
-	s.e.mu.Lock()
-	defer s.e.mu.Unlock()
-	return s.e.session
-}
+func (s *Session) ID() string { return s.Conn().Session().String() }
 
 // Secret returns the secret that proves ownership of the session. To replace this session after a restart, pass the secret to
 // Identity. Keep it confidential.

@@ -10,8 +10,8 @@ import (
 )
 
 // A member whose machine has frozen closes no connection, and looks like a slow one. A short timeout would drop both. So the
-// engine has a long timeout, and leaves earlier only after a comparison: another member completes a whole handshake while this one
-// still hasn't answered a ping. A slow link to all members, or a pause of this process, delays both alike.
+// engine has a long timeout, and before that only suspects the member. It leaves if another one completes a whole handshake while
+// this one still hasn't answered a ping. A slow link to all members, or a pause of this process, delays both alike.
 
 const (
 	// clientSilence is how long a member may send nothing while a Client waits for it. Then the engine sends a ping, and after
@@ -24,8 +24,8 @@ const (
 	// confirmTime is the same for a keep-alive. It outlasts an election, and leaves coord lock time
 	// to move with the default ttl.
 	confirmTime = 4 * time.Second
-	// scoutDelay is the time between the attempts at two other addresses, one of which may belong to the same member.
-	scoutDelay = 100 * time.Millisecond
+	// failoverDelay is the time between the attempts at two other addresses, one of which may belong to the same member.
+	failoverDelay = 100 * time.Millisecond
 	// largeTransfer is the number of bytes in transit that can hold up a keep-alive on a narrow link.
 	largeTransfer = 16 << 10
 )
@@ -35,25 +35,25 @@ var (
 	errUnconfirmed = errors.New("the member is connected, but no leader has confirmed the session for a while")
 )
 
-// vigil is what the engine knows about the responsiveness of its member. It is guarded by engine.mu.
-type vigil struct {
-	others   bool          // a new connection may lead to another member
-	patience time.Duration // pingTime, or the duration of this connection's handshake if that is longer
-	probed   time.Time     // when the member was last sent a WebSocket ping
-	scouted  time.Time     // when the engine last began to try other members
-	quit     error         // why the engine has closed the connection; may be nil
-	better   string        // address of a member with room for the watches; "" for none
+// detector is the failure detector for the member of one connection. It is guarded by engine.mu.
+type detector struct {
+	others      bool          // a new connection may lead to another member
+	patience    time.Duration // pingTime, or the duration of this connection's handshake if that is longer
+	probed      time.Time     // when the member was last sent a WebSocket ping
+	triedOthers time.Time     // when the engine last began to try other members
+	quit        error         // why the engine has closed the connection; may be nil
+	better      string        // address of a member with room for the watches; "" for none
 
 	spare     *contact    // on which another member has answered instead; may be nil
 	keepSpare func() bool // reports whether spare is still open, and keeps it so
 }
 
-// beginVigil is called for a new connection, with the duration of its handshake.
-func (e *engine) beginVigil(handshake time.Duration) {
+// resetDetector is called for a new connection, with the duration of its handshake.
+func (e *engine) resetDetector(handshake time.Duration) {
 	others := e.cfg.finder.single() || len(e.cfg.finder.configured) > 1
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.vigil = vigil{others: others, patience: max(pingTime, handshake)}
+	e.detector = detector{others: others, patience: max(pingTime, handshake)}
 }
 
 // alive records that n bytes have arrived from the member.
@@ -86,7 +86,7 @@ func (e *engine) checkSilence(now time.Time) (probe bool, next time.Time) {
 	end := later(e.probed.Add(limit), heard.Add(2*limit))
 	switch {
 	case now.Before(end):
-		return false, earlier(end, now.Add(ask)) // the response doesn't wake the writer
+		return false, now.Add(min(end.Sub(now), ask)) // the response doesn't wake the writer
 	case now.Sub(end) > pingTime: // this process was paused or idle, and the response may be unread
 		e.probed = now
 		return true, now.Add(ask)
@@ -95,9 +95,9 @@ func (e *engine) checkSilence(now time.Time) (probe bool, next time.Time) {
 	return false, now
 }
 
-// doubt returns a reason to prefer another member, and from when on it applies. The time is zero if there is no reason. The caller
+// suspicion returns a reason to prefer another member, and from when on it applies. The time is zero if there is no reason. The caller
 // holds e.mu.
-func (e *engine) doubt() (from time.Time, why error) {
+func (e *engine) suspicion() (from time.Time, why error) {
 	silent := e.probed.After(e.lastHeard())
 	if !e.others || (!silent && len(e.lease.pings) == 0) {
 		return from, nil
@@ -114,33 +114,32 @@ func (e *engine) doubt() (from time.Time, why error) {
 	return from, nil
 }
 
-// checkDoubt reports whether to try other members, once for each doubt, and when to check again. The time may be zero. The caller
-// holds e.mu.
-func (e *engine) checkDoubt(now time.Time) (scout bool, next time.Time) {
-	from, why := e.doubt()
-	switch {
-	case why == nil || !e.scouted.Before(from):
-		return false, next
+// checkSuspicion reports whether to try other members, once for each suspicion. If one applies only
+// later, it calls until with that time. The caller holds e.mu.
+func (e *engine) checkSuspicion(now time.Time, until func(time.Time)) (due bool) {
+	switch from, why := e.suspicion(); {
+	case why == nil || !e.triedOthers.Before(from):
 	case now.Before(from):
-		return false, from
+		until(from)
+	default:
+		e.triedOthers, due = now, true
 	}
-	e.scouted = now
-	return true, next
+	return due
 }
 
-// doubtRemains returns the doubt if it has applied since that time. The caller holds e.mu.
-func (e *engine) doubtRemains(since time.Time) (why error) {
-	if from, why := e.doubt(); !from.After(since) {
+// suspectedSince returns the suspicion if it has applied since that time. The caller holds e.mu.
+func (e *engine) suspectedSince(since time.Time) (why error) {
+	if from, why := e.suspicion(); !from.After(since) {
 		return why
 	}
 	return nil
 }
 
-// scout closes the connection l if another member answers, and the doubt remains. The engine then
+// tryOthers closes the connection l if another member answers, and the suspicion remains. The engine then
 // uses the new connection, because a balancer could lead a further one to the silent member.
-func (e *engine) scout(ctx context.Context, l transport) {
+func (e *engine) tryOthers(ctx context.Context, l transport) {
 	e.mu.Lock()
-	at, since := e.failed, e.scouted
+	at, since := e.failed, e.triedOthers
 	e.mu.Unlock()
 	c := e.findOther(ctx, at, l.member(), since)
 	if c == nil {
@@ -149,9 +148,9 @@ func (e *engine) scout(ctx context.Context, l transport) {
 
 	// After a pause of this process, both responses arrive together. If l breaks meanwhile, c is
 	// needed all the more.
-	_ = wakeup.Sleep(ctx, scoutDelay)
+	_ = wakeup.Sleep(ctx, failoverDelay)
 	e.mu.Lock()
-	why := e.doubtRemains(since)
+	why := e.suspectedSince(since)
 	if why != nil {
 		unused, cancel := context.WithCancel(e.life)
 		time.AfterFunc(dialTime, cancel)
@@ -170,16 +169,16 @@ func (e *engine) scout(ctx context.Context, l transport) {
 
 // findOther returns a connection that doesn't lead to this member at this address, or nil.
 func (e *engine) findOther(ctx context.Context, at, member string, since time.Time) *contact {
-	d := e.newDials(ctx, e.cfg.finder.round(ctx, at), scoutDelay)
+	d := e.newDials(ctx, e.cfg.finder.round(ctx, at), failoverDelay)
 	defer d.close()
-	doubt := func() error {
+	suspicion := func() error {
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		return e.doubtRemains(since)
+		return e.suspectedSince(since)
 	}
-	d.needed = func() bool { return doubt() != nil }
+	d.needed = func() bool { return suspicion() != nil }
 	d.reserve = redialReserve
-	if d.redial == nil || starved(time.Now()) || !d.budget.takeAbove(d.reserve) {
+	if d.redial == nil || starved(time.Now()) || !d.budget.take(d.reserve) {
 		d.queue = slices.DeleteFunc(d.queue, func(t target) bool { return t.addr == at })
 	}
 
@@ -194,14 +193,14 @@ func (e *engine) findOther(ctx context.Context, at, member string, since time.Ti
 		// The same member isn't dead. But if it confirms nothing, it may be cut off, and time is short.
 		c.link.close()
 		d.stopRedials()
-		if doubt() == errUnconfirmed && wakeup.Sleep(ctx, 2*scoutDelay) == nil && d.budget.take() {
+		if suspicion() == errUnconfirmed && wakeup.Sleep(ctx, 2*failoverDelay) == nil && d.budget.take(0) {
 			d.queue = append(d.queue, c.to)
 		}
 	}
 	return nil
 }
 
-// takeSpare returns the connection that scout has found, or nil. The caller holds e.mu.
+// takeSpare returns the connection that tryOthers has found, or nil. The caller holds e.mu.
 func (e *engine) takeSpare() *contact {
 	c := e.spare
 	e.spare = nil
@@ -213,13 +212,6 @@ func (e *engine) takeSpare() *contact {
 
 func later(a, b time.Time) time.Time {
 	if a.After(b) {
-		return a
-	}
-	return b
-}
-
-func earlier(a, b time.Time) time.Time {
-	if a.Before(b) {
 		return a
 	}
 	return b

@@ -248,7 +248,11 @@ func (t tree) write(ctx context.Context, o op.Op, w *writing) (*op.Result, error
 
 // Zxid returns the newest position that this Client or Session has seen in answers and events. Another process that
 // reads AtLeast this position sees no older state than this process has seen.
-func (t tree) Zxid() Zxid { return t.e.position() }
+func (t tree) Zxid() Zxid {
+	t.e.mu.Lock()
+	defer t.e.mu.Unlock()
+	return t.e.seen
+}
 
 // Watch yields every change of a node after the watch began, exactly once and in order, even if the connection or the
 // member changes. The node doesn't have to exist. With WithChildren or Recursive, Watch also yields changes of nodes
@@ -274,7 +278,11 @@ func (t tree) Watch(ctx context.Context, path string, opts ...WatchOption) iter.
 			yield(Event{}, err)
 			return
 		}
-		s := t.e.subscribe(w.want, t.e.watchPolicy(), nil)
+		policy := waitThenFail
+		if t.e.open == nil {
+			policy = waitForEver
+		}
+		s := t.e.subscribe(w.want, policy, nil)
 		defer s.close()
 		for {
 			it, err := s.next(ctx)

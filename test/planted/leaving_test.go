@@ -10,6 +10,21 @@ var leavingBugs = []bug{
 	{"move-without-trial", "a client leaves its running watches for a member that is full too", []edit{
 		{"coord/room.go", `f.Err.Code != op.Denied`, `false`},
 	}, "coord:TestClientStaysWithoutBetterMember"},
+	{"sessions-share-dials", "the outage of a watch uses up the dials of a session", []edit{
+		{"coord/dials.go", `d.budget = &e.redials`, ``},
+	}, "coord:TestSessionHasItsOwnDials"},
+	{"silent-address-stays-first", "each second connection waits for a silent address", []edit{
+		{"coord/dials.go", `range d.pending[:i]`, `range d.pending[:0]`},
+	}, "coord:TestOvertakenAddressComesLast"},
+	{"redials-delay-learned-member", "redials of a dead balancer keep a client from a member", []edit{
+		{"coord/dials.go", `if d.isLearned(c.to) && fromMember(c.err) {`, `if false {`},
+	}, "coord:TestLearnedMemberIsTriedAgain"},
+	{"stuck-handshake-delays-round", "a stuck handshake keeps a client from its other endpoints", []edit{
+		{"coord/dials.go", `!redials || `, ``},
+	}, "coord:TestStuckHandshakeInList"},
+	{"starved-process-redials", "a process with a low CPU limit loses its locks to its own redials", []edit{
+		{"coord/dials.go", `return time.Since(due) > maxLateness`, `return false`},
+	}, "coord:TestStarvedProcessDoesntRedial"},
 	{"zk-stalls-add-up", "a short stall disconnects ZooKeeper's clients if there was one before", []edit{
 		{"internal/front/zk/server.go", `s.staleAt = 0`, ``},
 	}, "internal/front/zk:TestStaleMemberLetsClientsGo"},

@@ -6,6 +6,20 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
+const (
+	backoffBase = 25 * time.Millisecond
+	backoffCap  = 2 * time.Second
+	firstPause  = 10 * time.Millisecond // limit before the first new attempt to connect, because another member can usually serve
+)
+
+// backoff returns how long to wait before the next attempt. failures is the number of failures so far, at least 1. The
+// time is random, from zero to a maximum that doubles with each failure ("full jitter"), so that clients that failed
+// together don't return together.
+func backoff(failures int, limit time.Duration, float func() float64) time.Duration {
+	most := min(backoffBase<<min(failures, 16), backoffCap, limit)
+	return time.Duration(float() * float64(most))
+}
+
 // What a busy member has refused rests before it is sent again, and all other requests go on. Only
 // the ordered writes of a session wait behind a refused one, and new writes behind those that the
 // account's rate has refused.

@@ -20,8 +20,8 @@ type sentTwice struct{ error }
 
 func (e sentTwice) Unwrap() error { return e.error }
 
-// withDoubt returns the error of a request that has another copy without a response.
-func withDoubt(r *Request, err error) error {
+// markSentTwice returns the error of a request that has another copy without a response.
+func markSentTwice(r *Request, err error) error {
 	if _, marked := err.(sentTwice); marked || err == nil || r.harmless() || isInvalid(err) {
 		return err
 	}
