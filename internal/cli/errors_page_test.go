@@ -37,7 +37,7 @@ const errorsIntroduction = `# Errors and exit codes
 
 <!-- written by: go test ./internal/cli -run TestErrorsPage -update -->
 
-A request that fails has an [error code](#error-codes), which is the same over HTTP, over WebSocket, in Go and in the command's
+A request that fails has an [error code](#error-codes), which is the same over HTTP, over WebSocket, in the clients and in the command's
 messages. The command also ends with an [exit code](#exit-codes). Let programs compare these codes, because texts can change.
 `
 

@@ -61,15 +61,18 @@ func TestManualTitles(t *testing.T) {
 		"http api create operation": "http-reference create-operation",
 		"commands#global-flags":     "cli global-flags",
 		"lock":                      "locks",
-		"queue":                     "queues",
-		"session":                   "sessions",
-		"watch":                     "staying-current", // another title has this word
-		"retry":                     "retries",
-		"backups":                   "backup",
-		"nodes":                     "concepts", // not the page on Node.js
-		"lock with curl":            "locks with-curl",
-		"Python with asyncio":       "python-asyncio", // begins with the name of another page
-		"Other languages":           "other-languages",
+		"Sessions and time":         "sessions", // without its topics
+		"Locks: mutex, read-write lock, semaphore": "locks",
+		"semaphore":           "locks",
+		"queue":               "queues",
+		"session":             "sessions",
+		"watch":               "staying-current", // another title has this word
+		"retry":               "retries",
+		"backups":             "backup",
+		"nodes":               "concepts", // not the page on Node.js
+		"lock with curl":      "locks with-curl",
+		"Python with asyncio": "python-asyncio", // begins with the name of another page
+		"Other languages":     "other-languages",
 	} {
 		got, err := readManual(strings.Fields(title))
 		if want, _ := readManual(strings.Fields(name)); err != nil || got != want {

@@ -37,7 +37,7 @@ func linkedPlace(link string) place {
 
 // placesByTitle returns what the words may name, the likeliest first. The first words are a title
 // or a name, in the singular or plural, and the others a section. The last resort is the only page
-// whose title has the first word.
+// whose title has the first word, or else the only one whose topics have it.
 func placesByTitle(words []string, moved map[string]string) (places []place) {
 	titles := pageTitles()
 
@@ -47,31 +47,43 @@ func placesByTitle(words []string, moved map[string]string) (places []place) {
 			places = append(places, place{manual.Name(link), words[n:]})
 		}
 		for _, t := range titles {
-			if one := singular(typed); one == singular(t.page) || one == singular(t.slug) {
+			if one := singular(typed); one == singular(t.page) || one == singular(t.slug) || typed == t.slug+t.topics {
 				places = append(places, place{t.page, words[n:]})
 			}
 		}
 	}
 
-	var withWord []place
+	var inTitle, inTopics []place
+	word := "-" + slug(words[0]) + "-"
 	for _, t := range titles {
-		if strings.Contains("-"+t.slug+"-", "-"+slug(words[0])+"-") {
-			withWord = append(withWord, place{t.page, words[1:]})
+		switch {
+		case strings.Contains("-"+t.slug+"-", word):
+			inTitle = append(inTitle, place{t.page, words[1:]})
+		case strings.Contains(t.topics+"-", word):
+			inTopics = append(inTopics, place{t.page, words[1:]})
 		}
 	}
-	if len(withWord) == 1 {
-		places = append(places, withWord[0])
+	if len(inTitle) == 0 {
+		inTitle = inTopics
+	}
+	if len(inTitle) == 1 {
+		places = append(places, inTitle[0])
 	}
 	return places
 }
 
-type pageTitle struct{ page, slug string }
+// pageTitle is an entry of the contents. It may list topics after a colon, as in "Locks: semaphores".
+type pageTitle struct {
+	page, slug string
+	topics     string // "", or a slug after a hyphen
+}
 
 func pageTitles() (titles []pageTitle) {
 	summary, _ := docs.Pages.ReadFile("SUMMARY.md") // embedded
 	for _, m := range contentsEntry.FindAllStringSubmatch(string(summary), -1) {
 		if m[3] != "" {
-			titles = append(titles, pageTitle{manual.Name(m[3]), slug(m[2])})
+			title, _, _ := strings.Cut(m[2], ":")
+			titles = append(titles, pageTitle{manual.Name(m[3]), slug(title), slug(m[2])[len(slug(title)):]})
 		}
 	}
 	return titles
