@@ -49,6 +49,7 @@ func readManual(args []string) (string, error) {
 	}
 
 	file, anchor, _ := strings.Cut(args[0], "#")
+	file, _, _ = strings.Cut(file, "?") // the site's search adds a query to its links
 	name, rest := manual.Name(file), strings.Fields(anchor+" "+strings.Join(args[1:], " "))
 	moved := readMoved()
 

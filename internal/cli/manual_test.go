@@ -63,16 +63,19 @@ func TestManualTitles(t *testing.T) {
 		"lock":                      "locks",
 		"Sessions and time":         "sessions", // without its topics
 		"Locks: mutex, read-write lock, semaphore": "locks",
-		"semaphore":           "locks",
-		"queue":               "queues",
-		"session":             "sessions",
-		"watch":               "staying-current", // another title has this word
-		"retry":               "retries",
-		"backups":             "backup",
-		"nodes":               "concepts", // not the page on Node.js
-		"lock with curl":      "locks with-curl",
-		"Python with asyncio": "python-asyncio", // begins with the name of another page
-		"Other languages":     "other-languages",
+		"semaphore":                             "locks",
+		"locks-rules":                           "lock-rules",
+		"services":                              "discovery",
+		"guarantees.html?highlight=x#transfers": "lock-rules transfers",
+		"queue":                                 "queues",
+		"session":                               "sessions",
+		"watch":                                 "staying-current", // another title has this word
+		"retry":                                 "retries",
+		"backups":                               "backup",
+		"nodes":                                 "concepts", // not the page on Node.js
+		"lock with curl":                        "locks with-curl",
+		"Python with asyncio":                   "python-asyncio", // begins with the name of another page
+		"Other languages":                       "other-languages",
 	} {
 		got, err := readManual(strings.Fields(title))
 		if want, _ := readManual(strings.Fields(name)); err != nil || got != want {
@@ -89,13 +92,14 @@ func TestManualTitles(t *testing.T) {
 // TestManualSearch: words that name no page list commands, each of which prints a section with them.
 func TestManualSearch(t *testing.T) {
 	for words, want := range map[string]string{
-		"lost majority": "backup when-the-majority-is-lost",
-		"lost quorum":   "backup when-the-majority-is-lost",
-		"locks renew":   "locks with-curl",
-		"STALE_TOKEN":   "errors stale_token",
-		"lock delay":    "lock-rules lock-delays",
-		"gomemlimit":    "limits ",
-		"leader fails":  "performance when-the-leader-fails", // one title has "leader"
+		"lost majority":   "backup when-the-majority-is-lost",
+		"lost quorum":     "backup when-the-majority-is-lost",
+		"locks renew":     "locks with-curl",
+		"STALE_TOKEN":     "errors stale_token",
+		"lock delay":      "lock-rules lock-delays",
+		"python settings": "library-rules settings", // only the page's title has "Python"
+		"gomemlimit":      "limits ",
+		"leader fails":    "performance when-the-leader-fails", // one title has "leader"
 	} {
 		r := execute(t.Context(), "", strings.Fields("manual "+words)...)
 		if r.code != 3 || !strings.Contains(r.err, "\n  coord manual "+want) {
@@ -104,7 +108,8 @@ func TestManualSearch(t *testing.T) {
 
 		for _, listed := range strings.Split(r.err, "\n  coord manual ")[1:] {
 			args, _, _ := strings.Cut(listed, "\n")
-			text := searchable(args + " " + execute(t.Context(), "", strings.Fields("manual "+args)...).out)
+			title, _, _ := strings.Cut(readPage(strings.Fields(args)[0]), "\n")
+			text := searchable(args + " " + title + " " + execute(t.Context(), "", strings.Fields("manual "+args)...).out)
 			for word := range strings.FieldsSeq(words) {
 				if !strings.Contains(text, searchable(word)) {
 					t.Errorf("coord manual %s is listed, but lacks %q", args, word)
@@ -185,7 +190,7 @@ func TestMovedTable(t *testing.T) {
 	}
 }
 
-// TestManualChangelog: the changelog is a page whose sections are releases. The search leaves it out.
+// TestManualChangelog: the changelog is a page whose sections are releases. It isn't searched.
 func TestManualChangelog(t *testing.T) {
 	for args, first := range map[string]string{
 		"changelog":                             "# Changelog\n",

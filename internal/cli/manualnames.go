@@ -43,11 +43,11 @@ func placesByTitle(words []string, moved map[string]string) (places []place) {
 
 	for n := len(words); n > 0; n-- {
 		typed := slug(strings.Join(words[:n], " "))
-		if link := moved[typed]; link != "" {
+		if link := cmp.Or(moved[typed], moved[singular(typed)]); link != "" {
 			places = append(places, place{manual.Name(link), words[n:]})
 		}
 		for _, t := range titles {
-			if one := singular(typed); one == singular(t.page) || one == singular(t.slug) || typed == t.slug+t.topics {
+			if one := singulars(typed); one == singulars(t.page) || one == singulars(t.slug) || typed == t.slug+t.topics {
 				places = append(places, place{t.page, words[n:]})
 			}
 		}
@@ -72,7 +72,16 @@ func placesByTitle(words []string, moved map[string]string) (places []place) {
 	return places
 }
 
-// pageTitle is an entry of the contents. It may list topics after a colon, as in "Locks: semaphores".
+// singulars returns a slug with each word in the singular.
+func singulars(slug string) string {
+	words := strings.Split(slug, "-")
+	for i, word := range words {
+		words[i] = singular(word)
+	}
+	return strings.Join(words, "-")
+}
+
+// pageTitle is an entry of the contents. It may list topics after a colon, as in "Locks: mutex".
 type pageTitle struct {
 	page, slug string
 	topics     string // "", or a slug after a hyphen

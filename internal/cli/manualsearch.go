@@ -47,12 +47,13 @@ func listMatches(matches []manualMatch) string {
 type manualMatch struct {
 	args      string // of the command that prints the section
 	inHeading int    // how many of the words its heading has
+	inTitle   int    // how many of the others the name or title of its page has
 	mentions  int    // of its rarest word
 }
 
-// searchManual returns the sections that have all the words, the best match first. The name of
-// a page counts as a word of each of its sections. The changelog is left out, because its history
-// would crowd out the pages that describe this release.
+// searchManual returns the sections that have all the words, the best match first. The name and
+// title of a page count as words of each of its sections. The changelog is left out, because its
+// history would crowd out the pages that describe this release.
 func searchManual(words []string) (matches []manualMatch) {
 	var terms []string
 	for word := range strings.FieldsSeq(strings.Join(words, " ")) {
@@ -66,15 +67,16 @@ func searchManual(words []string) (matches []manualMatch) {
 
 	files, _ := fs.Glob(docs.Pages, "[a-z]*.md") // the pattern is valid
 	for _, file := range files {
-		for _, p := range passages(readPage(manual.Name(file))) {
-			if m := p.match(manual.Name(file), terms); m.mentions > 0 {
+		all := passages(readPage(manual.Name(file)))
+		for _, p := range all {
+			if m := p.match(manual.Name(file), all[0].anchor, terms); m.mentions > 0 {
 				matches = append(matches, m)
 			}
 		}
 	}
 
 	slices.SortStableFunc(matches, func(a, b manualMatch) int {
-		return cmp.Or(b.inHeading-a.inHeading, b.mentions-a.mentions)
+		return cmp.Or(b.inHeading-a.inHeading, b.inTitle-a.inTitle, b.mentions-a.mentions)
 	})
 	return matches
 }
@@ -82,8 +84,8 @@ func searchManual(words []string) (matches []manualMatch) {
 // hiddenMarkup matches the target of a link, and a comment.
 var hiddenMarkup = regexp.MustCompile(`\]\([^)\s]*\)|<!--.*?-->`)
 
-func (p passage) match(page string, terms []string) manualMatch {
-	text := searchable(page + " " + hiddenMarkup.ReplaceAllString(p.text, " "))
+func (p passage) match(page, title string, terms []string) manualMatch {
+	text := searchable(page + " " + title + " " + hiddenMarkup.ReplaceAllString(p.text, " "))
 	m := manualMatch{args: page, mentions: len(text)}
 	if p.depth > 1 {
 		m.args += " " + p.anchor
@@ -96,6 +98,8 @@ func (p passage) match(page string, terms []string) manualMatch {
 		}
 		if strings.Contains(searchable(p.anchor), term) {
 			m.inHeading++
+		} else if strings.Contains(searchable(page+" "+title), term) {
+			m.inTitle++
 		}
 	}
 	return m
