@@ -269,8 +269,8 @@ func TestOvertakenAddressComesLast(t *testing.T) {
 	})
 }
 
-// While the balancer is down, a member that the client has learned of refuses it during an election.
-// Redials of the balancer must not keep the client from asking that member again.
+// While the balancer is down, a member that the client has learned of refuses it during an
+// election. Redials of the balancer must not keep the client from asking that member again.
 func TestLearnedMemberIsTriedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, c := behindBalancer(t)
@@ -317,8 +317,8 @@ func TestStuckHandshakeInList(t *testing.T) {
 	})
 }
 
-// In a process with a low CPU limit, redials would make the handshakes of all its sessions time out.
-// Its timers are late.
+// In a process with a low CPU limit, redials would make the handshakes of all its sessions time
+// out. Its timers are late.
 func TestStarvedProcessDoesntRedial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, c := behindBalancer(t)

@@ -45,8 +45,8 @@
 // # Connections
 //
 // The client leaves a member that is silent, or that confirms no keep-alive, as soon as another one
-// responds. docs/failover.md has the rules and times. TLS settings, proxies and dialers apply both to
-// the WebSocket and to [Ask].
+// responds. docs/failover.md has the rules and times. TLS settings, proxies and dialers apply both
+// to the WebSocket and to [Ask].
 //
 // If a member has refused a watch for a second, the client tries all its watches at the others, on a
 // second connection, and moves to one that admits them. It repeats that after pauses that grow to a
@@ -71,19 +71,19 @@ package coord
 // The files. A Client and each Session have an engine, which runs a pipeline over a WebSocket.
 // Only Ask, Do and Backup use HTTP.
 //
-//	client, session, keeper, stopping, farewell    open and close them
-//	options, environment, token, tls               settings and credentials
-//	tree, txn, listing, cache                      the calls; call and consistency have their options
-//	types, contender, errors, state, stats         what calls return
-//	conn, copy, endure                             the interface of the recipes
+//	client, session, keeper, stopping, farewell  open and close them
+//	options, environment, token, tls             settings and credentials
+//	tree, txn, listing, cache                    the calls; call and consistency have their options
+//	types, contender, errors, state, stats       what calls return
+//	conn, copy, endure                           the interface of the recipes
 //
-//	engine, enginecalls, inbound, outbound         the lock, the entry points, the reader and the writer
-//	pipeline, holdback, backoff, rate              what to send and when, without I/O
-//	subscription, watchset, poll, room             one watch, all of them, and a member that is full
-//	connect, dials, silence, deadline, outage      the failover of the WebSocket, and a session's time
-//	transport                                      the WebSocket itself
+//	engine, enginecalls, inbound, outbound       its state, entry points, reader and writer
+//	pipeline, holdback, backoff, rate            what to send and when, without I/O
+//	subscription, watchset, poll, room           one watch, all of them, and a member that is full
+//	connect, dials, silence, deadline, outage    the WebSocket's failover, and a session's time
+//	transport                                    the WebSocket itself
 //
-//	ask, backup, request                           HTTP requests
-//	failover, probe, pool, outcome                 their failover, and whether a write has taken effect
+//	ask, backup, request                         HTTP requests
+//	failover, probe, pool, outcome               their failover, and whether a write took effect
 //
-//	endpointset, names, route, release             for both: addresses, DNS, proxies, a member's release
+//	endpointset, names, route, release           for both: addresses, DNS, proxies, old members

@@ -135,8 +135,8 @@ func (e *engine) suspectedSince(since time.Time) (why error) {
 	return nil
 }
 
-// tryOthers closes the connection l if another member answers, and the suspicion remains. The engine then
-// uses the new connection, because a balancer could lead a further one to the silent member.
+// tryOthers closes l if another member answers, and the suspicion remains. The engine then uses the
+// new connection, because a balancer could lead a further one to the silent member.
 func (e *engine) tryOthers(ctx context.Context, l transport) {
 	e.mu.Lock()
 	at, since := e.failed, e.triedOthers

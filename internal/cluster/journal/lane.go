@@ -50,7 +50,8 @@ func newSegment(name string) *segment {
 func (s *segment) size() int { return s.written + len(s.tail) }
 
 // segmentBytes returns the size at which a segment is closed. Each one also counts with overhead, for its last block.
-// A lane loses whole segments, so they are small beside the journal. A subtree is busy once it has written enough to fill one.
+// A lane loses whole segments, so they are small beside the journal. A subtree is busy once it has
+// written enough to fill one.
 func (j *Journal) segmentBytes() int { return int(min(j.opt.Bytes/256, 1<<20)) }
 func (j *Journal) overhead() int     { return j.segmentBytes() / 256 }
 

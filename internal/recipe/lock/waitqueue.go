@@ -65,8 +65,8 @@ var recreateFrom uint64 = op.HighSequence
 // it as the last one.
 func (l *waitQueue) minHoldPath() string { return l.dir + "/" + locknode.MinHold }
 
-// do executes a step of a participant that has entered. It ignores the caller's context, because the
-// outcome must be known. It ends with the session, which also deletes all nodes that o may have created.
+// do executes a step of a participant that has entered. It ignores the caller's context, because
+// the outcome must be known. It ends with the session, which also deletes what o may have created.
 func (l *waitQueue) do(o op.Op) (*op.Result, error) {
 	return l.conn.Do(recipe.Finishing(l.conn.Context()), o)
 }
