@@ -11,7 +11,7 @@ type Role uint8
 const (
 	KeepsPlace Role = iota // any other write; always safe
 	Acquires               // asks for a grant, or for a place in its line
-	Finishes               // ends one of those, or takes a further step with it
+	Finishes               // takes a further step with one of those, or ends or deletes anything
 )
 
 type (

@@ -12,6 +12,9 @@ func init() {
 		{"rate-run-waits", "the end of a run waits behind a refused acquisition", []edit{
 			{"internal/recipe/once/once.go", `_, err = r.o.conn.Do(recipe.Finishing(ctx),`, `_, err = r.o.conn.Do(ctx,`},
 		}, "test/whole:TestRateLetsEndsOvertake"},
+		{"rate-eviction-waits", "a transfer waits behind a refused acquisition of the successor", []edit{
+			{"internal/recipe/lock/handover.go", `do(recipe.Finishing(e.conn.Context()),`, `do(e.conn.Context(),`},
+		}, "test/whole:TestRateLetsEvictionOvertake"},
 		{"rate-new-writes-first", "new writes take the rate from refused ones", []edit{
 			{"coord/pipeline.go", `c.resting = c.read == nil && p.rests.free.overRate != nil`, ``},
 		}, "test/whole:TestRateIsFair"},

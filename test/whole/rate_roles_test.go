@@ -72,3 +72,28 @@ func TestRateLetsEndsOvertake(t *testing.T) {
 		}
 	})
 }
+
+// A leader ignores a transfer. Its successor removes it, although the rate refuses another request
+// of the successor's session.
+func TestRateLetsEvictionOvertake(t *testing.T) {
+	inTeam(t, func(x *team) {
+		s, name := x.session(), x.name("elections")
+		need(election.New(x.session(), name).Campaign(x.Context()))(x)
+		mutex, successor := lock.New(s, x.name("locks")), election.New(s, name, election.Candidate("next"))
+		leads := x.inBackground(func(ctx context.Context) error {
+			_, err := successor.Campaign(ctx)
+			return err
+		})
+		x.wait(time.Second)
+
+		x.mustRequest(x.members[0], "POST", "/v1/elections/"+name+"/transfer?to=next", "")
+		x.exhaustRate()
+		x.background(func(ctx context.Context) { mutex.Lock(ctx) })
+
+		ctx, cancel := context.WithTimeout(x.Context(), time.Minute)
+		defer cancel()
+		if err := leads(ctx); err != nil {
+			t.Errorf("the successor's Campaign got %v, want the term", err)
+		}
+	})
+}

@@ -47,7 +47,7 @@ func (b *Barrier) Close(ctx context.Context) error {
 
 // Lift opens the barrier for all waiting clients. It does nothing if the barrier isn't closed.
 func (b *Barrier) Lift(ctx context.Context) error {
-	_, err := b.conn.Do(ctx, &op.Delete{Path: b.path, If: op.Always})
+	_, err := b.conn.Do(recipe.Finishing(ctx), &op.Delete{Path: b.path, If: op.Always})
 	return recipe.Unless(err, op.NoNode)
 }
 

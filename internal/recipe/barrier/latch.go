@@ -114,7 +114,7 @@ func (l *Latch) CountDown(ctx context.Context, id string) (Count, error) {
 		return Count{}, err
 	}
 	var was Count
-	res, err := attempt.Do(ctx, l.conn, func() (ops []op.Op, err error) {
+	res, err := attempt.Do(recipe.Finishing(ctx), l.conn, func() (ops []op.Op, err error) {
 		was, ops, err = l.plan(ctx, id)
 		return ops, err
 	})
@@ -289,7 +289,7 @@ func (l *Latch) Counted(ctx context.Context, after string, o op.ReadOptions) (id
 // Delete deletes the latch, so that it can be set again. Waiting clients continue to wait. The error is no_node if the
 // latch doesn't exist, or too_large if it has more counts than one transaction may delete.
 func (l *Latch) Delete(ctx context.Context) error {
-	_, err := l.conn.Do(ctx, &op.Delete{Path: l.path, If: op.Always, Recursive: true})
+	_, err := l.conn.Do(recipe.Finishing(ctx), &op.Delete{Path: l.path, If: op.Always, Recursive: true})
 	return err
 }
 

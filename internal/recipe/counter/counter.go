@@ -152,7 +152,7 @@ func (c *Counter) Delete(ctx context.Context) error {
 	if c.fences != nil {
 		o = &op.Txn{If: c.fences, Then: []op.Op{o}}
 	}
-	_, err := c.conn.Do(ctx, o)
+	_, err := c.conn.Do(recipe.Finishing(ctx), o)
 	return err
 }
 

@@ -189,7 +189,7 @@ func (r *Registry) Deregister(ctx context.Context, service, id string, mine bool
 	if o, readErr := r.readOverride(ctx, service, id); o == nil {
 		return cmp.Or(err, readErr)
 	}
-	_, err = r.conn.Do(ctx, &op.Delete{Path: overridePath(service, id), If: op.Always})
+	_, err = r.conn.Do(recipe.Finishing(ctx), &op.Delete{Path: overridePath(service, id), If: op.Always})
 	return err
 }
 

@@ -53,7 +53,7 @@ func breakHolder(ctx context.Context, c recipe.Conn, dir string, token op.Zxid, 
 		txn.Then = breaking(i, h, record, by, attempt.Repeats(c))
 	}
 	notHolder := &op.Error{Code: op.NotHolder, Outcome: op.Decided, Path: dir, Detail: "the first request with this key has broken no holder"}
-	res, err := attempt.Once(ctx, c, txn, refusal, notHolder)
+	res, err := attempt.Once(recipe.Finishing(ctx), c, txn, refusal, notHolder)
 	e, ok := errors.AsType[*op.Error](err)
 	switch {
 	case err == nil:

@@ -250,7 +250,7 @@ func (e *Election) evict(ctx context.Context, p *queuePosition, leader Leader, a
 	if c, ok := e.conn.(Evictor); ok {
 		do = c.Evict
 	}
-	_, denied := do(e.conn.Context(), &op.Txn{Then: ops})
+	_, denied := do(recipe.Finishing(e.conn.Context()), &op.Txn{Then: ops})
 	if !errors.Is(denied, &op.Error{Code: op.Denied}) {
 		return denied
 	}

@@ -156,6 +156,6 @@ func (q *Queue) Drop(ctx context.Context, id string) error {
 	if err := recipe.CheckName(id); err != nil {
 		return err
 	}
-	_, err := q.conn.Do(ctx, &op.Delete{Path: q.aside(id), If: op.Always, Recursive: true})
+	_, err := q.conn.Do(recipe.Finishing(ctx), &op.Delete{Path: q.aside(id), If: op.Always, Recursive: true})
 	return err
 }

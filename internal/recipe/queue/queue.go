@@ -369,6 +369,6 @@ func Contents(name string) []string {
 // Delete deletes the queue with all items. The error is no_node if it doesn't exist, or too_large if it has more nodes
 // than one transaction may delete.
 func (q *Queue) Delete(ctx context.Context) error {
-	_, err := q.conn.Do(ctx, &op.Delete{Path: q.dir, If: op.Always, Recursive: true})
+	_, err := q.conn.Do(recipe.Finishing(ctx), &op.Delete{Path: q.dir, If: op.Always, Recursive: true})
 	return err
 }

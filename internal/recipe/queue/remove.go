@@ -16,7 +16,7 @@ import (
 // Cancel deletes an item that no consumer has, with its delay. The error is no_node if there is no
 // such item, or precondition_failed if a consumer has it.
 func (q *Queue) Cancel(ctx context.Context, id string) error {
-	_, err := attempt.Do(ctx, q.conn, func() ([]op.Op, error) {
+	_, err := attempt.Do(recipe.Finishing(ctx), q.conn, func() ([]op.Op, error) {
 		r, err := q.planRemoval(ctx, id)
 		if err == nil && r.consumer != 0 {
 			detail := fmt.Sprintf("the consumer with session %s has item %s", r.consumer, id)
@@ -37,7 +37,7 @@ func (q *Queue) ForceAside(
 	ctx context.Context, id string, reason func(consumer op.SessionID) string,
 ) (failedID string, consumer op.SessionID, err error) {
 	// All of it is one transaction, whose results have the response: see package attempt.
-	res, err := attempt.Do(ctx, q.conn, func() ([]op.Op, error) {
+	res, err := attempt.Do(recipe.Finishing(ctx), q.conn, func() ([]op.Op, error) {
 		r, err := q.planRemoval(ctx, id)
 		if err != nil {
 			return nil, err
