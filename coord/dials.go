@@ -37,6 +37,12 @@ type redialBudget struct {
 	full time.Time // when all tokens are back
 }
 
+func (b *redialBudget) spent() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return time.Until(b.full) > (redialBurst-1)*redialRefill
+}
+
 // take takes a token if reserve tokens remain.
 func (b *redialBudget) take(reserve int) bool {
 	b.mu.Lock()
@@ -78,6 +84,8 @@ type dials struct {
 	redial  <-chan time.Time // nil if there are none
 	budget  *redialBudget
 	reserve int // of the budget
+
+	redialed atomic.Bool // handshakes read it in their own goroutines
 
 	pending         []*contact // oldest first
 	dialed, greeted chan *contact
@@ -150,15 +158,20 @@ func (d *dials) dialFirst(list *[]target) bool {
 }
 
 // shakeHands dials c. Redials slow the other handshakes down, and if all timed out, the next round
-// would fare no better. So beside redials, one that is under way gets three times the limit.
+// would fare no better. So beside redials, one that is under way gets more time.
+// Otherwise the limit must be a deadline, which net.Dialer divides among the addresses of a name.
 func (d *dials) shakeHands(c *contact, redials bool) {
-	ctx, cancel := context.WithTimeout(d.ctx, 3*d.limit)
+	ctx, cancel := context.WithTimeout(d.ctx, d.limit)
+	if redials {
+		cancel()
+		ctx, cancel = context.WithTimeout(d.ctx, 3*d.limit)
+		defer time.AfterFunc(d.limit, func() {
+			if !c.underWay.Load() || (d.budget.spent() && !d.redialed.Load()) {
+				cancel()
+			}
+		}).Stop()
+	}
 	defer cancel()
-	defer time.AfterFunc(d.limit, func() {
-		if !redials || !c.underWay.Load() {
-			cancel()
-		}
-	}).Stop()
 
 	c.link, c.err = d.e.dial(ctx, c.to, func(n int) {
 		if c.inUse.Load() {
@@ -187,6 +200,7 @@ func (d *dials) dialAgain() {
 		return
 	}
 
+	d.redialed.Store(true)
 	if len(d.again) == 0 {
 		ctx, cancel := context.WithTimeout(d.ctx, lookupTime)
 		defer cancel()

@@ -34,7 +34,10 @@ type fate struct {
 	err       error
 }
 
-var deadMember = fate{handshake: time.Hour}
+var (
+	deadMember = fate{handshake: time.Hour}
+	stuck      = fate{handshake: time.Hour, underWay: true} // a proxy has begun the handshake for a dead member
+)
 
 type balancedLink struct {
 	transport
@@ -308,12 +311,55 @@ func TestStuckHandshakeInList(t *testing.T) {
 			}
 			return fate{member: "n2"}
 		})
-		b.fault((*balancedLink).close, func(int) fate { return fate{handshake: time.Hour, underWay: true} })
+		b.fault((*balancedLink).close, func(int) fate { return stuck })
 
 		time.Sleep(4 * time.Second)
 		if state := s.State(); state.Phase != Connected {
 			t.Errorf("the session is %+v, want it connected in the second round", state)
 		}
+	})
+}
+
+// An outage has spent the session's dials. A stuck handshake then must not get more time, because
+// no redial runs beside it.
+func TestStuckHandshakeAfterOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, c := behindBalancer(t)
+		s := must(c.Session(t.Context()))(t)
+		back := time.Now().Add(7 * time.Second)
+		b.fault((*balancedLink).close, func(int) fate {
+			if time.Now().Before(back) {
+				return deadMember
+			}
+			return fate{member: "n1"}
+		})
+		time.Sleep(12 * time.Second)
+
+		b.fault((*balancedLink).close, func(dial int) fate {
+			if dial == 1 {
+				return stuck
+			}
+			return fate{member: "n2"}
+		})
+		time.Sleep(4 * time.Second)
+		if state := s.State(); state.Phase != Connected {
+			t.Errorf("the session is %+v, want it connected in the second round", state)
+		}
+	})
+}
+
+// net.Dialer gives each address of a name a part of the time until the deadline. With a later
+// deadline than the limit, a silent first address would take all the time.
+func TestDialerGetsTheLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, c := behindBalancer(t)
+		c.cfg.dial = func(ctx context.Context, to target, alive func(int)) (transport, error) {
+			if deadline, _ := ctx.Deadline(); time.Until(deadline) != dialTime {
+				t.Errorf("the deadline of a dial is in %v, want %v", time.Until(deadline), dialTime)
+			}
+			return b.dial(ctx, to, alive)
+		}
+		must(c.Session(t.Context()))(t)
 	})
 }
 

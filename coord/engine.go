@@ -67,8 +67,8 @@ type engine struct {
 	nonced  time.Time // when nonce was first sent
 	lease   sessionDeadline
 	slept   time.Duration // value of cfg.asleep that the times here already include
-	expiry  *time.Timer
-	polled  bool // the log says that a watch was refused
+	expiry  *time.Timer   // ends the engine when the session's deadline has passed
+	polled  bool          // the log says that a watch was refused
 
 	enduring chan struct{} // wakes Endure at and after the session's deadline; nil unless that runs
 	onGap    func(error)   // of the session's Keeper; may be nil. Only the goroutine of Keeper.Run uses it
@@ -153,7 +153,9 @@ func (e *engine) attach(l transport, t target, w *frame.Welcome, sent time.Time)
 	if e.open != nil {
 		e.session = w.Session
 		e.lease.begun(proven, w.TTL)
-		e.watchExpiry()
+		if e.expiry == nil {
+			e.expiry = time.AfterFunc(time.Until(e.lease.stopBy()), e.expire)
+		}
 		e.tellPhase()
 	}
 	if !e.p.busy() {
@@ -244,6 +246,12 @@ func (e *engine) tellPhase() {
 	e.states <- state
 }
 
+func (e *engine) state() State {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.stateLocked()
+}
+
 func (e *engine) stateLocked() State {
 	s := State{Phase: Connected, Until: e.lease.until}
 	switch {
@@ -260,13 +268,6 @@ func (e *engine) stateLocked() State {
 		s.Phase, s.Err = Suspended, errUnconfirmed
 	}
 	return s
-}
-
-// watchExpiry starts the timer that ends the engine when the session's deadline has passed. The caller holds e.mu.
-func (e *engine) watchExpiry() {
-	if e.expiry == nil {
-		e.expiry = time.AfterFunc(time.Until(e.lease.stopBy()), e.expire)
-	}
 }
 
 // minSleep is the shortest sleep that counts. A pause between the readings of two clocks looks like a shorter one, and the reserve for

@@ -142,7 +142,7 @@ func (e *engine) trialWatches() (all []frame.Watch) {
 	return all
 }
 
-// tryRoom returns a connection on which t has admitted all the watches.
+// tryRoom returns a connection on which t, a member of the cluster, has admitted all the watches.
 func (e *engine) tryRoom(ctx context.Context, t target, cluster uint64, watches []frame.Watch) (transport, error) {
 	ctx, cancel := context.WithTimeout(ctx, helloTime)
 	defer cancel()
@@ -150,30 +150,24 @@ func (e *engine) tryRoom(ctx context.Context, t target, cluster uint64, watches 
 	if err != nil {
 		return nil, err
 	}
-
 	defer context.AfterFunc(ctx, l.close)()
-	if err := e.takeRoom(l, cluster, watches); err != nil {
+
+	w, err := sayHello(l, &frame.Hello{ID: 1, Client: clientName, Credentials: e.cfg.credentials}, helloTime)
+	switch {
+	case err != nil:
+	case w.Cluster != cluster:
+		err = errors.New("it belongs to another cluster")
+	case uint64(len(watches)) > w.Watches:
+		err = fmt.Errorf("it allows only %d watches on a connection", w.Watches)
+	default:
+		go requestWatches(l, watches) // the member may read no more until its responses have been read
+		err = awaitWatches(l, len(watches))
+	}
+	if err != nil {
 		l.close()
 		return nil, err
 	}
 	return l, nil
-}
-
-// takeRoom returns nil if l leads to a member of the cluster, which admits all the watches at once.
-func (e *engine) takeRoom(l transport, cluster uint64, watches []frame.Watch) error {
-	w, err := sayHello(l, &frame.Hello{ID: 1, Client: clientName, Credentials: e.cfg.credentials}, helloTime)
-	switch {
-	case err != nil:
-		return err
-	case w.Cluster != cluster:
-		return errors.New("it belongs to another cluster")
-	case uint64(len(watches)) > w.Watches:
-		return fmt.Errorf("it allows only %d watches on a connection", w.Watches)
-	}
-
-	// The member may read no more until its responses have been read.
-	go requestWatches(l, watches)
-	return awaitWatches(l, len(watches))
 }
 
 // requestWatches sends the requests. After an error it closes l, so that the reader fails.

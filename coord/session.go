@@ -70,11 +70,7 @@ func (s *Session) ValidUntil() time.Time {
 }
 
 // State returns the current state of the session, as far as this client knows it.
-func (s *Session) State() State {
-	s.e.mu.Lock()
-	defer s.e.mu.Unlock()
-	return s.e.stateLocked()
-}
+func (s *Session) State() State { return s.e.state() }
 
 // States returns a channel that receives the new state when the session's phase changes. All calls return the same channel. It
 // keeps only the latest state, so a slow receiver can miss changes but blocks nothing. The channel is closed after Lost.

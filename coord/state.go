@@ -5,11 +5,7 @@ import "errors"
 // State says whether the watches of the Client, and the recipes that follow something through it, are up to date. The
 // phase is Suspended from the moment when a watch or call loses its member until members serve all of them again. It is
 // Lost once the Client has ended. An idle Client keeps its phase until its next call. Until is zero.
-func (c *Client) State() State {
-	c.e.mu.Lock()
-	defer c.e.mu.Unlock()
-	return c.e.stateLocked()
-}
+func (c *Client) State() State { return c.e.state() }
 
 // States returns a channel that receives the new state when the phase changes. It works like [Session.States].
 func (c *Client) States() <-chan State { return c.e.states }

@@ -20,8 +20,11 @@ var leavingBugs = []bug{
 		{"coord/dials.go", `if d.isLearned(c.to) && fromMember(c.err) {`, `if false {`},
 	}, "coord:TestLearnedMemberIsTriedAgain"},
 	{"stuck-handshake-delays-round", "a stuck handshake keeps a client from its other endpoints", []edit{
-		{"coord/dials.go", `!redials || `, ``},
+		{"coord/dials.go", `c, d.redial != nil)`, `c, true)`},
 	}, "coord:TestStuckHandshakeInList"},
+	{"stuck-handshake-after-outage", "a second fault soon after an outage costs a session", []edit{
+		{"coord/dials.go", ` || (d.budget.spent() && !d.redialed.Load())`, ``},
+	}, "coord:TestStuckHandshakeAfterOutage"},
 	{"starved-process-redials", "a process with a low CPU limit loses its locks to its own redials", []edit{
 		{"coord/dials.go", `return time.Since(due) > maxLateness`, `return false`},
 	}, "coord:TestStarvedProcessDoesntRedial"},
