@@ -135,6 +135,16 @@ func addEndpoint(t *testing.T, c *Client, host string) {
 	c.cfg.finder.configured = append(c.cfg.finder.configured, must(endpoint.Parse(host, false))(t))
 }
 
+// wantNinthDial checks that s is confirmed again before coord lock would stop its job.
+func (b *balancer) wantNinthDial(t *testing.T, s *Session) {
+	t.Helper()
+	until := s.ValidUntil()
+	time.Sleep(time.Until(until) - s.TTL()/3)
+	if !s.ValidUntil().After(until) {
+		t.Errorf("the session isn't confirmed after %d dials, want it at the ninth", b.dialed())
+	}
+}
+
 func muteLink(l *balancedLink) { l.mute = true }
 
 func watchRoot(t *testing.T, at *tree) {
@@ -187,11 +197,7 @@ func TestBalancerWithCutOffMember(t *testing.T) {
 			return fate{member: "n1", cutOff: true}
 		})
 
-		until := s.ValidUntil()
-		time.Sleep(time.Until(until) - s.TTL()/3)
-		if !s.ValidUntil().After(until) {
-			t.Errorf("the session isn't confirmed after %d dials, want it at the ninth", b.dialed())
-		}
+		b.wantNinthDial(t, s)
 	})
 }
 
@@ -243,11 +249,7 @@ func TestSessionHasItsOwnDials(t *testing.T) {
 			return deadMember
 		})
 
-		until := s.ValidUntil()
-		time.Sleep(time.Until(until) - s.TTL()/3)
-		if !s.ValidUntil().After(until) {
-			t.Errorf("the session isn't confirmed after %d dials, want it at the ninth", b.dialed())
-		}
+		b.wantNinthDial(t, s)
 	})
 }
 

@@ -44,9 +44,9 @@
 //
 // # Connections
 //
-// The client leaves a member that is silent, or that confirms no keep-alive, as soon as another one
-// responds. docs/failover.md has the rules and times. TLS settings, proxies and dialers apply both
-// to the WebSocket and to [Ask].
+// The client leaves a member that is silent or confirms no keep-alive. That takes longer while a
+// write is in progress, or if no other member responds; docs/failover.md has the rules and times.
+// TLS settings, proxies and dialers apply both to the WebSocket and to [Ask].
 //
 // If a member has refused a watch for a second, the client tries all its watches at the others, on a
 // second connection, and moves to one that admits them. It repeats that after pauses that grow to a

@@ -108,7 +108,7 @@ type Value[T any] struct {
 	ended     chan struct{}
 	confirmed time.Time        // start of the last successful linearizable read
 	latest    appconfig.Latest // the newest version that was read, valid or not
-	silentAt  bool             // ErrUnconfirmed was reported since confirmed
+	reported  bool             // ErrUnconfirmed was reported since confirmed
 	invalid   error            // why latest is invalid; nil if it is valid
 
 	file     string            // of Fallback; may be empty
@@ -281,7 +281,7 @@ func (v *Value[T]) next(deadline time.Time) (appconfig.Config, error) {
 	}
 	if !v.loaded {
 		v.loaded = true
-		v.confirmed, v.silentAt = began, false
+		v.confirmed, v.reported = began, false
 	}
 	if c.Zxid < v.latest.Zxid {
 		v.latest.Forget()
@@ -370,7 +370,7 @@ func (v *Value[T]) check() error {
 	began := time.Now()
 	current, err := v.follow.Current(ctx)
 	if current {
-		v.confirmed, v.silentAt = began, false
+		v.confirmed, v.reported = began, false
 		v.renew()
 	} else {
 		v.restart()
@@ -437,8 +437,8 @@ func (v *Value[T]) fail(err error) {
 
 // reportOutage leaves Err nil, so that programs that check it remain ready while the cluster is down.
 func (v *Value[T]) reportOutage() {
-	if v.failed != nil && !v.silentAt {
-		v.silentAt = true
+	if v.failed != nil && !v.reported {
+		v.reported = true
 		v.failed(fmt.Errorf("config: %s: %w", v.name, ErrUnconfirmed))
 	}
 }
