@@ -18,18 +18,19 @@ import (
 )
 
 // LastRelease is the version of the newest release.
-const LastRelease = "0.9"
+const LastRelease = "0.10"
 
 var commits = map[string]string{
-	"0.1": "220fabb77605012db006b3c324d0bd2a70e0004d",
-	"0.2": "0415c04ccada59d09f70d8eb98417a48e3a63a35",
-	"0.3": "9807bec036d0115439af3450f52a93943f864377",
-	"0.4": "72f6b1ccebb38c5128fb016212f6912b179618bb",
-	"0.5": "815046306f60afac737f83229d5a234f1130fe5b",
-	"0.6": "2cabe2e94c8eb992d6d285d8129e8133b3deaa86",
-	"0.7": "9756a48d93a1c001a7a1824e19bd50b376a58e72",
-	"0.8": "428131c6701bf7cdf1c067e98a422122e3728138",
-	"0.9": "9ef1ccb27e1f5e1b99ce9683d969ff3eb3fdfdef",
+	"0.1":  "220fabb77605012db006b3c324d0bd2a70e0004d",
+	"0.2":  "0415c04ccada59d09f70d8eb98417a48e3a63a35",
+	"0.3":  "9807bec036d0115439af3450f52a93943f864377",
+	"0.4":  "72f6b1ccebb38c5128fb016212f6912b179618bb",
+	"0.5":  "815046306f60afac737f83229d5a234f1130fe5b",
+	"0.6":  "2cabe2e94c8eb992d6d285d8129e8133b3deaa86",
+	"0.7":  "9756a48d93a1c001a7a1824e19bd50b376a58e72",
+	"0.8":  "428131c6701bf7cdf1c067e98a422122e3728138",
+	"0.9":  "9ef1ccb27e1f5e1b99ce9683d969ff3eb3fdfdef",
+	"0.10": "08c04dc7ddcfecd90307253cb839211c5e3cf051",
 }
 
 // ReleaseCommit returns the hash of an earlier release, or "" if there is no such release.

@@ -3,7 +3,7 @@ module github.com/coord-kv/coord/coord/discovery/grpcresolver
 go 1.26.0
 
 require (
-	github.com/coord-kv/coord v0.0.0-20270103034151-9ef1ccb27e1f
+	github.com/coord-kv/coord v0.0.0-20270104115556-08c04dc7ddcf
 	google.golang.org/grpc v1.86.0
 )
 

@@ -33,8 +33,8 @@ func TestMatchNeedsVersion8(t *testing.T) {
 
 // A verb that is missing in writeVersions would reach the log of a member that can't decode it, and stop that member.
 func TestNewVerbsHaveAVersion(t *testing.T) {
-	const lastReleased = op.VerbAsZooKeeper // the last verb of OldestRelease
-	exempt := []op.Verb{}                   // verbs that a client can't send over a WebSocket
+	const lastReleased = op.VerbLimitAccount // the last verb of OldestRelease
+	exempt := []op.Verb{}                    // verbs that a client can't send over a WebSocket
 	for _, v := range op.Verbs() {
 		if v > lastReleased && (!v.Reads() || v.InTxn()) && !slices.Contains(exempt, v) && writeVersions[v] <= OldestVersion {
 			t.Errorf("add %s to writeVersions, or to the exempt verbs of this test", v)
