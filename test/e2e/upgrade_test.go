@@ -34,6 +34,7 @@ var releases = []release{
 	{"0.7", 7, 12, true},
 	{"0.8", 8, 12, true},
 	{"0.9", 9, 12, true},
+	{"0.10", 10, 12, true},
 }
 
 // TestUpgrade upgrades a cluster of the last release one member at a time while clients write, goes back with one member, and
