@@ -1,15 +1,11 @@
 package cli
 
 import (
-	"io"
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/coord-kv/coord/coord"
-	"github.com/coord-kv/coord/internal/protocol/support"
 )
 
 // addBusyShop adds the account shop with eight leases.
@@ -61,28 +57,6 @@ func TestTeamSeesOnlyItsOwnLimits(t *testing.T) {
 			if strings.Contains(got.out+got.err, "shop uses 100 % of its sessions limit (1 of 1)") != want {
 				t.Errorf("%s: got %s, want a warning about shop: %t", line, got.show(), want)
 			}
-		}
-	}
-}
-
-// TestLimitsAtOlderMember has the responses of members of release 0.9.
-func TestLimitsAtOlderMember(t *testing.T) {
-	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set(support.VersionHeader, "9")
-		w.Header().Set("Content-Type", "application/json")
-		if r.Method == http.MethodGet {
-			io.WriteString(w, `{"accounts":[{"name":"shop"}]}`)
-			return
-		}
-		w.Header().Set("Content-Type", "application/problem+json")
-		w.WriteHeader(http.StatusMethodNotAllowed)
-		io.WriteString(w, `{"status":405,"code":"unsupported"}`)
-	}))
-	defer old.Close()
-
-	for line, want := range map[string]string{"ls": "use of accounts is unknown", "set shop --sessions 1": "coord upgrade"} {
-		if got := execute(t.Context(), "", words("accounts "+line+" -e "+old.URL)...); !strings.Contains(got.err, want) {
-			t.Errorf("accounts %s: got %s, want %q", line, got.show(), want)
 		}
 	}
 }

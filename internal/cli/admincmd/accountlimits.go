@@ -10,7 +10,6 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/op"
 )
 
 func setAccount(g *command.Globals) *cobra.Command {
@@ -45,10 +44,6 @@ made up for it.`,
 			}
 
 			account, answer, err := coord.Ask(ctx, a.Client, spec.LimitAccount, &in)
-			if errors.Is(err, &op.Error{Code: op.Unsupported}) { // from members of release 0.9, or an old state version
-				err = op.Errorf(op.Unsupported, "until the cluster is upgraded, only --rate works; "+
-					"install this release on all members, and then run coord upgrade")
-			}
 			if err != nil {
 				return adminFailed(err, listAccountsCommand, "set the limits of %q", in.Account)
 			}
@@ -91,8 +86,8 @@ func describeRate(x spec.Account) string {
 	switch l := x.Limits; {
 	case x.Rate > 0:
 		return fmt.Sprintf("%s is limited to %d writes a second at each member", x.Name, x.Rate)
-	case lacksUse(x), max(l.Sessions.Limit, l.Results.Limit, l.Connections.Limit, l.ByteRate.Limit) == 0:
-		return x.Name + " has no limit" // with a member of release 0.9, only the rate can be set
+	case max(l.Sessions.Limit, l.Results.Limit, l.Connections.Limit, l.ByteRate.Limit) == 0:
+		return x.Name + " has no limit"
 	}
 	return x.Name + " may send any number of writes a second"
 }

@@ -31,12 +31,12 @@ func raiseToBusiest(ctx context.Context, a *command.Invocation, accounts ...spec
 	whose := "the busiest endpoint"
 	byName := func(x spec.Account, name string) int { return strings.Compare(x.Name, name) }
 	for i, l := range lists {
-		if errs[i] != nil || slices.ContainsFunc(l.Accounts, lacksUse) {
+		if errs[i] != nil {
 			whose += "; unknown at " + a.Endpoints[i]
 			continue
 		}
 		for _, x := range accounts {
-			if j, ok := slices.BinarySearchFunc(l.Accounts, x.Name, byName); ok && !lacksUse(x) {
+			if j, ok := slices.BinarySearchFunc(l.Accounts, x.Name, byName); ok {
 				x.Limits.Connections.Used = max(x.Limits.Connections.Used, l.Accounts[j].Limits.Connections.Used)
 				x.Limits.ByteRate.Used = max(x.Limits.ByteRate.Used, l.Accounts[j].Limits.ByteRate.Used)
 			}
@@ -45,14 +45,8 @@ func raiseToBusiest(ctx context.Context, a *command.Invocation, accounts ...spec
 	return whose
 }
 
-// lacksUse is true for the responses of members of release 0.9.
-func lacksUse(x spec.Account) bool { return x.Limits == nil }
-
 // useCells returns the columns of "accounts ls" that show the use.
 func useCells(x spec.Account) (cells []string) {
-	if lacksUse(x) {
-		return []string{"?", "?", "?", "?"}
-	}
 	for _, g := range x.Limits.Gauges() {
 		cells = append(cells, g.String())
 	}
@@ -61,7 +55,7 @@ func useCells(x spec.Account) (cells []string) {
 
 // noteUse shows the use of one account, behind the command's output.
 func noteUse(a *command.Invocation, whose string, x spec.Account) error {
-	if err := a.Out.Flush(); err != nil || lacksUse(x) {
+	if err := a.Out.Flush(); err != nil {
 		return err
 	}
 
@@ -79,10 +73,6 @@ func noteUse(a *command.Invocation, whose string, x spec.Account) error {
 func explainUse(a *command.Invocation, whose string, accounts ...spec.Account) error {
 	if err := a.Out.Flush(); err != nil { // before the notes
 		return err
-	}
-	if slices.ContainsFunc(accounts, lacksUse) {
-		a.Note("the use of accounts is unknown, because the member that responded runs an older release")
-		return nil
 	}
 
 	a.Note("connections and byte-rate are those of %s", whose)

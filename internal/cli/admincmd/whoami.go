@@ -55,7 +55,7 @@ func noteRights(a *command.Invocation, who *spec.Caller) {
 
 	switch {
 	case who.Rights == nil:
-		a.Note("this member doesn't say what you may use: it is starting, or runs an older release")
+		a.Note("this member doesn't say what you may use: it is starting")
 	case len(who.Rights) == 0:
 		a.Note("no rule gives you a permission")
 	case who.MoreRights:

@@ -60,7 +60,7 @@ func printJobs(ctx context.Context, a *command.Invocation, _ []string) error {
 
 		body, rows, err := describeEach(ctx, a, "job", answer.Body, l.Names, func(ctx context.Context, name string) (_ *spec.Once, _ []string, err error) {
 			job := known[name]
-			if job == nil { // its error says why; members of release 0.9 send no details at all
+			if job == nil { // its error says why
 				if job, _, err = command.Ask(ctx, a, spec.ReadOnce, &spec.Named{Name: name}, a.ReadHeader()); err != nil {
 					return nil, nil, err
 				}

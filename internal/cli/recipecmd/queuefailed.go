@@ -12,7 +12,6 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/protocol/manual"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/op"
 )
@@ -124,11 +123,8 @@ Exit code 3: there is no such item.`,
 
 func notFailed(err error, in *spec.Aside) error {
 	failure := command.Failed(err, "fail item %s of queue %q", in.Item, in.Name)
-	switch {
-	case isAny(err, op.QuotaExceeded):
+	if isAny(err, op.QuotaExceeded) {
 		return withNextStep(failure, command.Proposal("queues failed", in.Name), op.QuotaExceeded)
-	case isAny(err, op.Unsupported): // members of release 0.9 lack the route
-		return withNextStep(failure, "upgrade the members to release 0.10; see "+manual.Ref("docs/upgrading.md"), op.Unsupported)
 	}
 	return withNextStep(failure, command.Proposal("queues show", in.Name), op.NoNode)
 }
