@@ -29,4 +29,23 @@
 //
 // If a response has a status of 400 or above, a comment must begin with this status ("# 412: …"), and each such comment
 // needs a response. `curl -N` is stopped after it has printed something, or all lines that the page shows.
+//
+// The tests move the default endpoint with COORD_ENDPOINTS. A page shows advised commands without
+// the flag that this adds.
+//
+// # The second run
+//
+// TestExamplesInCompany runs README.md and each page of docs/ again, as a team in a company would:
+//
+//   - The member has TLS, and the caller is an account with limits that isn't an administrator.
+//   - Each coord command of the page gets --context, but the programs that it runs don't. The
+//     current context leads to a closed port.
+//   - curl gets the CA and the token from a .curlrc, and a Go program gets them from variables.
+//
+// Each advised command in the output must name the context. Without that flag, the output must be
+// what the page shows. The setup takes some zxids, so the test raises those that a page shows or
+// passes to a command; shownZxid has the forms that it recognises.
+//
+// A new page is included by default. If it needs an administrator or members of its own, add it to
+// notForTeams. Neither run has the programs for Python and Node.js, which test/e2e runs.
 package doctest

@@ -29,10 +29,10 @@ func (p *page) provideClone() {
 		p.t.Fatal(err)
 	}
 	is := strings.Split(string(out), "\n")
-	p.env = []string{
-		"GOMODCACHE=" + is[0], "GOPROXY=" + is[1], "GOCACHE=" + is[2], "GOSUMDB=off",
-		"GOFLAGS=" + is[3] + " -trimpath", // so that the path of the link doesn't force a new build
-	}
+	p.env = append(p.env,
+		"GOMODCACHE="+is[0], "GOPROXY="+is[1], "GOCACHE="+is[2], "GOSUMDB=off",
+		"GOFLAGS="+is[3]+" -trimpath", // so that the path of the link doesn't force a new build
+	)
 }
 
 // checkRequired makes sure that a program with the Go client needs only modules that it links.
