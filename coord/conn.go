@@ -23,10 +23,11 @@ func (c *Client) Conn() recipe.Conn { return conn{c.tree} }
 type conn struct{ t tree }
 
 var (
-	_ recipe.Awaiter   = conn{}
-	_ recipe.Endurer   = conn{}
-	_ recipe.Keyer     = conn{}
-	_ recipe.Forfeiter = conn{}
+	_ recipe.Awaiter    = conn{}
+	_ recipe.Endurer    = conn{}
+	_ recipe.Keyer      = conn{}
+	_ recipe.Forfeiter  = conn{}
+	_ recipe.Identifier = conn{}
 )
 
 func (c conn) Session() op.SessionID {
@@ -99,4 +100,12 @@ func (c conn) Await(ctx context.Context, f watch.Filter, from op.Zxid, o op.Op) 
 func (c conn) follow(f watch.Filter, from op.Zxid, awaits op.Op) *subscription {
 	want := frame.Watch{Path: f.Path, Scope: f.Scope, Types: f.Types, Start: frame.FromSince, Since: from}
 	return c.t.e.subscribe(want, c.t.e.recipePolicy(true), awaits)
+}
+
+// ClusterID implements recipe.Identifier.
+func (c conn) ClusterID() uint64 {
+	e := c.t.e
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.cluster
 }

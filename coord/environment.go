@@ -12,6 +12,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/certs"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
+	"github.com/coord-kv/coord/internal/protocol/outer"
 )
 
 // WithEnvironment takes credentials and TLS files from the environment variables of the command coord:
@@ -21,7 +22,8 @@ import (
 //   - COORD_TLS_DIR, COORD_CACERT, COORD_CERT and COORD_CERT_KEY. Each connection reads the certificate again
 //
 // Other options for credentials or TLS have precedence, in any order. COORD_ENDPOINTS needs no option. The contexts of the
-// command aren't read.
+// command aren't read. But under a command such as coord lock, the client takes what it lacks from
+// that command, if all its endpoints are the command's.
 func WithEnvironment() Option { return func(c *config) { c.environment = true } }
 
 var (
@@ -33,20 +35,25 @@ func (c *config) hasCredentials() bool { return c.header != "" || c.token != nil
 
 // readEnvironment sets what no option has set.
 func (c *config) readEnvironment() error {
-	if !c.hasCredentials() {
-		if err := c.credentialsFromEnvironment(); err != nil {
-			return err
-		}
-	}
-	if c.tls != nil || firstSet(tlsVariables) == "" {
-		return nil
-	}
 	var files certs.ClientFiles
 	for i, to := range []*string{&files.Dir, &files.CA, &files.Cert, &files.Key} {
 		var err error
-		if *to, err = pathIn(tlsVariables[i]); err != nil {
+		if *to, err = pathIn(tlsVariables[i]); err != nil && c.tls == nil {
 			return err
 		}
+	}
+	caller, _ := outer.For(c.endpoints, files, c.tls != nil)
+
+	if !c.hasCredentials() {
+		if err := c.credentialsFromEnvironment(caller); err != nil {
+			return err
+		}
+	}
+
+	files.CA = cmp.Or(files.CA, caller.TLS.CA)
+	files.Cert, files.Key = cmp.Or(files.Cert, caller.TLS.Cert), cmp.Or(files.Key, caller.TLS.Key)
+	if c.tls != nil || files == (certs.ClientFiles{}) {
+		return nil
 	}
 	t, err := files.Config()
 	if err != nil {
@@ -56,10 +63,15 @@ func (c *config) readEnvironment() error {
 	return nil
 }
 
-func (c *config) credentialsFromEnvironment() error {
+func (c *config) credentialsFromEnvironment(caller outer.Caller) error {
 	user, password := os.Getenv("COORD_USER"), os.Getenv("COORD_PASSWORD")
 	token := strings.Trim(os.Getenv("COORD_TOKEN"), " \t\r\n\ufeff")
 	file, err := pathIn("COORD_TOKEN_FILE")
+	if firstSet(credentialVariables) == "" {
+		user, token = caller.User, caller.Token
+		file = caller.TokenFile
+	}
+
 	switch {
 	case token != "" && !spec.IsToken(token):
 		return fmt.Errorf("COORD_TOKEN is not a token: %s", spec.TokenForm)
@@ -97,9 +109,9 @@ func (c *config) withUnusedVariable(err error) error {
 	unused := ""
 	switch {
 	case !c.hasCredentials() && errors.Is(err, ErrUnauthenticated):
-		unused = firstSet(credentialVariables)
+		unused = cmp.Or(firstSet(credentialVariables), firstSet([]string{outer.TokenFile}))
 	case c.tls == nil && (errors.Is(err, endpoint.NeedsTLS) || handshakeFailed(err)):
-		unused = firstSet(tlsVariables)
+		unused = cmp.Or(firstSet(tlsVariables), firstSet([]string{outer.CA}))
 	}
 	if unused == "" || c.environment {
 		return err

@@ -132,6 +132,12 @@ func newConfig(opts []Option) (*config, error) {
 	if c.log == nil {
 		c.log = slog.New(slog.DiscardHandler)
 	}
+	if len(c.endpoints) == 0 {
+		c.endpoints = strings.FieldsFunc(os.Getenv(EnvEndpoints), func(r rune) bool { return r == ',' || r == ' ' })
+	}
+	if len(c.endpoints) == 0 {
+		c.endpoints = []string{"localhost"} // where `coord dev` listens
+	}
 	if c.environment {
 		if err := c.readEnvironment(); err != nil {
 			return nil, err
@@ -141,12 +147,6 @@ func newConfig(opts []Option) (*config, error) {
 		if _, err := c.token.get(); err != nil {
 			return nil, err
 		}
-	}
-	if len(c.endpoints) == 0 {
-		c.endpoints = strings.FieldsFunc(os.Getenv(EnvEndpoints), func(r rune) bool { return r == ',' || r == ' ' })
-	}
-	if len(c.endpoints) == 0 {
-		c.endpoints = []string{"localhost"} // where `coord dev` listens
 	}
 	c.finder = &endpointSet{float: c.float, proxy: c.proxyOf}
 	if c.dialer == nil {

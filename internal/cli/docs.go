@@ -160,7 +160,7 @@ func (m *markdown) programs() {
 
 // guides maps top-level commands to the pages that show how to use them.
 var guides = map[string]string{
-	"lock": "locks", "elect": "elections", "once": "cron", "barrier": "barriers",
+	"contexts": "contexts", "lock": "locks", "elect": "elections", "once": "cron", "barrier": "barriers",
 	"locks": "locks", "elections": "elections", "queues": "queues", "barriers": "barriers", "latches": "barriers", "groups": "barriers",
 	"services": "discovery", "config": "app-config", "sessions": "sessions", "leases": "sessions",
 	"export": "export", "import": "export", "history": "history", "undo": "history",

@@ -11,7 +11,7 @@ func TestWorkerAtLimitOfSessions(t *testing.T) {
 			d.must("coord leases grant --ttl 1h --name leaky")
 		}
 		refused := d.shell("coord queues pop jobs --wait 1s")
-		d.shows(refused, `its per-client maximum under the limit sessions is 2. Most of them have the name "leaky". Raise the limit with coord limits sessions=N`)
+		d.shows(refused, `its per-client maximum under the limit sessions is 2. Most of them have the name "leaky". Raise the limit with coord limits --endpoints…sessions=N`)
 		d.must("coord limits sessions=3")
 		d.must("coord queues pop jobs --wait 1s")
 	})

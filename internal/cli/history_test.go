@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -63,10 +64,22 @@ func TestUndoOfPart(t *testing.T) {
 		{"undo /app --to 1", "zxid 1\n3 changes applied"},
 	} {
 		r := execute(t.Context(), "", strings.Fields(step.command)...)
-		if r.code != 0 || !regexp.MustCompile(step.want).MatchString(r.err) {
+		if r.code != 0 || !regexp.MustCompile(step.want).MatchString(withoutEndpoint(t, r.err, os.Getenv("COORD_ENDPOINTS"))) {
 			t.Fatalf("%s: exit %d\n%s%s\nwant exit 0 and %q", step.command, r.code, r.out, r.err, step.want)
 		}
 	}
+}
+
+// withoutEndpoint checks that each advised command names the endpoint, and then leaves that out.
+func withoutEndpoint(t *testing.T, text, endpoint string) string {
+	t.Helper()
+	flag := " --endpoints " + endpoint
+	for _, advice := range regexp.MustCompile(`(: |&& )coord [^&\n]*`).FindAllString(text, -1) {
+		if !strings.Contains(advice, flag) && !strings.HasSuffix(advice, "--help") {
+			t.Errorf("this advice lacks%s%s", flag, advice)
+		}
+	}
+	return strings.ReplaceAll(text, flag, "")
 }
 
 // playUndo runs commands on a new member. Each line has a command, and after " => " a pattern for its output. ADVICE is the first
@@ -82,6 +95,7 @@ func playUndo(t *testing.T, script string) {
 		}
 		command = strings.Replace(command, "DELETION", deletion, 1)
 		last = execute(t.Context(), last.out, append([]string{"-e", endpoint}, strings.Fields(command)...)...)
+		last.err = withoutEndpoint(t, last.err, endpoint)
 		got := fmt.Sprintf("%s%sexit %d", last.out, last.err, last.code)
 		if !regexp.MustCompile("(?s)"+want).MatchString(got) || (last.code != 0 && !strings.Contains(want, "exit")) {
 			t.Fatalf("coord %s:\n%s\nwant %q", command, got, want)

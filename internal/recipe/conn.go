@@ -65,6 +65,12 @@ type Forfeiter interface {
 	Forfeit()
 }
 
+// Identifier is a Conn that knows its cluster.
+type Identifier interface {
+	// ClusterID returns the ID of the cluster at the last connection, or 0 before the first one.
+	ClusterID() uint64
+}
+
 // Keyer is a Conn that can send idempotency keys.
 type Keyer interface {
 	// DoOnce is like Do, but returns the first result if the key was used before.

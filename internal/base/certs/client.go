@@ -19,16 +19,25 @@ type ClientFiles struct {
 	Key  string // default: the key is in the file of the certificate
 }
 
+// Resolved returns the same files, with those of Dir named one by one.
+func (f ClientFiles) Resolved() ClientFiles {
+	if f.Dir == "" {
+		return f
+	}
+
+	f.CA = cmp.Or(f.CA, filepath.Join(f.Dir, CAFile))
+	cert := filepath.Join(f.Dir, CertFile)
+	if _, err := os.Stat(cert); f.Cert == "" && !errors.Is(err, fs.ErrNotExist) {
+		f.Cert, f.Key = cert, cmp.Or(f.Key, filepath.Join(f.Dir, KeyFile))
+	}
+	f.Dir = ""
+	return f
+}
+
 // Config returns the configuration of the client. Each connection reads the certificate again, because a command may
 // run for longer than one certificate is valid.
 func (f ClientFiles) Config() (*tls.Config, error) {
-	if f.Dir != "" {
-		f.CA = cmp.Or(f.CA, filepath.Join(f.Dir, CAFile))
-		cert := filepath.Join(f.Dir, CertFile)
-		if _, err := os.Stat(cert); f.Cert == "" && !errors.Is(err, fs.ErrNotExist) {
-			f.Cert, f.Key = cert, cmp.Or(f.Key, filepath.Join(f.Dir, KeyFile))
-		}
-	}
+	f = f.Resolved()
 	c := &tls.Config{}
 	if f.CA != "" {
 		cas, err := ReadCertificates(f.CA)

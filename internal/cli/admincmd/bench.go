@@ -88,25 +88,25 @@ func (b *bench) measure(c *cobra.Command, run benchRun) error {
 	b.dir, b.value = "/coord-bench/"+rand.Text(), make([]byte, b.size)
 	cl, err := b.Dial(ctx)
 	if err != nil {
-		return benchError(c, err)
+		return b.failed(err)
 	}
 	defer cl.Close()
 	if _, err := cl.Create(ctx, b.dir, nil, coord.Parents()); err != nil {
-		return benchError(c, err)
+		return b.failed(err)
 	}
 	b.control = cl
-	defer b.cleanUp(c)
+	defer b.cleanUp()
 	t, err := run(b, ctx)
 	if err != nil {
-		return benchError(c, err)
+		return b.failed(err)
 	}
 	return b.show(c, b.name, t)
 }
 
-func benchError(c *cobra.Command, err error) error {
-	return &command.Error{
-		Code: command.ExitUnavailable, Err: fmt.Errorf("couldn't measure: %w", err), Why: coord.Hint(err), Next: command.Typed(c).SameService(c, "coord status"),
-	}
+func (b *bench) failed(err error) error {
+	e := &command.Error{Code: command.ExitUnavailable, Err: fmt.Errorf("couldn't measure: %w", err), Why: coord.Hint(err), Next: "coord status"}
+	b.AdviseError(e)
+	return e
 }
 
 // progress prints the progress of the measurement every second.

@@ -5,10 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/coord-kv/coord/coord"
-	"github.com/coord-kv/coord/internal/cli/command"
 )
 
 // Limits of a transaction that creates or deletes keys. They are far below those of a cluster, so that other requests needn't
@@ -25,7 +22,7 @@ func (b *bench) fill(ctx context.Context) (err error) {
 }
 
 // cleanUp deletes the nodes of the benchmark, also after an interrupt.
-func (b *bench) cleanUp(c *cobra.Command) {
+func (b *bench) cleanUp() {
 	_, err := b.eachKey(context.Background(), "deleting", b.filled, func(t *coord.Txn, key string) { t.Delete(key) })
 	ctx, cancel := context.WithTimeout(context.Background(), b.Timeout)
 	defer cancel()
@@ -34,7 +31,7 @@ func (b *bench) cleanUp(c *cobra.Command) {
 		b.control.Delete(ctx, "/coord-bench") // unless another one is running
 	}
 	if err != nil {
-		b.Note("couldn't delete %s: %v; see: %s", b.dir, err, command.Typed(c).SameService(c, command.Proposal("rm -R", b.dir)))
+		b.Note("couldn't delete %s: %v; see: %s", b.dir, err, b.Advise("rm -R", b.dir))
 	}
 }
 

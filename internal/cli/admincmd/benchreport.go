@@ -166,7 +166,7 @@ func (b *bench) show(c *cobra.Command, name string, t *tally) error {
 	if err := out.Flush(); err != nil || t.failed == 0 {
 		return err
 	}
-	return benchError(c, fmt.Errorf("%d requests failed, the first with: %w", t.failed, t.first))
+	return b.failed(fmt.Errorf("%d requests failed, the first with: %w", t.failed, t.first))
 }
 
 func round(d time.Duration) string { return d.Round(10 * time.Microsecond).String() }

@@ -167,12 +167,12 @@ func printFindings(a *command.Invocation, c *doctor.Cluster, found []health.Find
 		if f.Severity != condition.Note {
 			problems++
 		}
-		a.Out.Line("%s [%s] %s", a.Out.Color(colors[f.Severity], f.Severity), f.Check, command.OneLine(f.Problem))
+		a.Out.Line("%s [%s] %s", a.Out.Color(colors[f.Severity], f.Severity), f.Check, command.OneLine(a.AdviseIn(f.Problem)))
 		for _, s := range f.Steps {
 			if len(s.Command) == 0 {
-				a.Out.Line("  %s", command.OneLine(s.Advice))
+				a.Out.Line("  %s", command.OneLine(a.AdviseIn(s.Advice)))
 			} else {
-				a.Out.Line("  %s:\n    %s", command.OneLine(s.Advice), repairCommand(a, s.Command))
+				a.Out.Line("  %s:\n    %s", command.OneLine(a.AdviseIn(s.Advice)), repairCommand(a, s.Command))
 			}
 		}
 		a.Out.Line("")

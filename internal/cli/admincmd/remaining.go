@@ -33,8 +33,7 @@ func noteRemaining(ctx context.Context, a *command.Invocation, account string) {
 	a.Note("to end them sooner, first stop its programs, and then run:")
 
 	// Another cluster has sessions with the same ids. COORD_OUTPUT could select a form without accounts.
-	here := func(line string) string { return command.Typed(a.Cmd).SameService(a.Cmd, line) }
-	a.Note(`%s | awk '$NF == "%s" {print $1}' | xargs -r -n1 %s`, here("coord sessions ls -o table"), account, here("coord sessions close --kill"))
+	a.Note(`%s | awk '$NF == "%s" {print $1}' | xargs -r -n1 %s`, a.Advise("sessions ls -o table"), account, a.Advise("sessions close --kill"))
 }
 
 func sessionsOf(ctx context.Context, a *command.Invocation, account string) (all []spec.Session, _ error) {

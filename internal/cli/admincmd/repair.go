@@ -20,13 +20,13 @@ func repairCommand(a *command.Invocation, args []string) string {
 	here := platform.Current()
 	host, err := os.Hostname()
 	if !here.Isolated() || err != nil || !strings.HasPrefix(a.Endpoints[0], "unix:") {
-		return command.Typed(a.Cmd).SameService(a.Cmd, shellLine(args))
+		return a.AdviseLine(shellLine(args))
 	}
 	redirect := ""
 	if len(args) > 2 && (args[1] == "backup" || args[1] == "debug") { // the file belongs outside, and the root is read-only
 		redirect, args = " > "+command.Pasteable(args[2]), slices.Concat(args[:2], []string{"-"}, args[3:])
 	}
-	line := command.Typed(a.Cmd).SameService(a.Cmd, shellLine(args))
+	line := a.AdviseLine(shellLine(args))
 	return shellLine(here.Exec(host, redirect == "")) + strings.TrimPrefix(line, "coord") + redirect
 }
 

@@ -186,7 +186,7 @@ is printed as several, one on each line.`,
 			case n == 0:
 				a.Note("there is nothing to create: %s has only ephemeral or built-in nodes", args[1])
 			case n > 1:
-				a.Note(`these are %d transactions; pipe them into: while read -r t; do printf %%s "$t" | coord txn || break; done`, n)
+				a.Note(`these are %d transactions; pipe them into: while read -r t; do printf %%s "$t" | %s || break; done`, n, a.Advise("txn"))
 			}
 			return nil
 		}),

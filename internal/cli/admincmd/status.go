@@ -93,13 +93,13 @@ func printReport(a *command.Invocation, r *health.Report) {
 	}
 	for _, f := range r.Findings {
 		if f.Severity == condition.Note {
-			a.Out.Line("note: %s", command.OneLine(f.Problem))
+			a.Out.Line("note: %s", command.OneLine(a.AdviseIn(f.Problem)))
 		}
 	}
 	if next, _ := r.NextStep(); len(next.Command) > 0 {
-		a.Out.Line("next: %s: %s", command.OneLine(next.Advice), repairCommand(a, next.Command))
+		a.Out.Line("next: %s: %s", command.OneLine(a.AdviseIn(next.Advice)), repairCommand(a, next.Command))
 	} else if r.Next != "" {
-		a.Out.Line("next: %s", command.OneLine(r.Next))
+		a.Out.Line("next: %s", command.OneLine(a.AdviseIn(r.Next)))
 	}
 	if len(r.Members) == 0 {
 		return
@@ -118,7 +118,7 @@ func printReport(a *command.Invocation, r *health.Report) {
 	}
 	a.Out.Table(rows)
 	if lines := stateLines(r); len(lines) > 0 {
-		a.Out.Line("\n%s", strings.Join(lines, "\n"))
+		a.Out.Line("\n%s", a.AdviseIn(strings.Join(lines, "\n")))
 	}
 }
 

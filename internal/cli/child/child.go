@@ -95,10 +95,14 @@ type Command struct {
 	Deadline time.Time
 	Reserve  time.Duration
 
-	// Secret is passed to the program in a file that only this user can read, and that is removed when the program
-	// ends. SecretName is the environment variable with the name of the file. If it is empty, there is no file.
-	SecretName string
-	Secret     []byte
+	Secrets []Secret
+}
+
+// Secret is passed to the program in a file that only this user can read, and that is removed when
+// the program ends.
+type Secret struct {
+	Variable string // environment variable with the name of the file
+	Data     []byte
 }
 
 // Result describes how a program has ended.

@@ -63,7 +63,7 @@ func Start(c Command) (*Process, error) {
 	if err == nil {
 		err = p.startProgram(&plan{
 			Path: program.Path, Args: bytesOf(program.Args), Env: bytesOf(program.Environ()), Terminal: p.foreground, Lends: p.terminal.inFront(), Together: together, Grace: c.Grace,
-			Until: until, Reserve: c.Reserve, Reload: c.Reload, SecretName: c.SecretName, Secret: c.Secret,
+			Until: until, Reserve: c.Reserve, Reload: c.Reload, Secrets: c.Secrets,
 		})
 	}
 	if err != nil {

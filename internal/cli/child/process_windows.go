@@ -20,7 +20,7 @@ import (
 type Process struct {
 	program *exec.Cmd
 	job     job
-	secret  string // name of the secret's file; may be empty
+	secrets []string // names of their files
 	signals chan os.Signal
 	done    chan struct{}
 
@@ -75,17 +75,17 @@ func suspended(c *Command) *exec.Cmd {
 }
 
 func (p *Process) start(c *Command) error {
-	if c.SecretName != "" {
+	for _, secret := range c.Secrets {
 		f, err := os.CreateTemp("", secretName) // each user has a private temporary directory
 		if err == nil {
-			p.secret = f.Name()
-			_, err = f.Write(c.Secret)
+			p.secrets = append(p.secrets, f.Name())
+			_, err = f.Write(secret.Data)
 			err = errors.Join(err, f.Close())
 		}
 		if err != nil {
-			return fmt.Errorf("couldn't keep the session's secret: %v", err)
+			return fmt.Errorf("couldn't create the file for %s: %v", secret.Variable, err)
 		}
-		p.program.Env = append(p.program.Env, c.SecretName+"="+p.secret)
+		p.program.Env = append(p.program.Env, secret.Variable+"="+f.Name())
 	}
 	if err := p.program.Start(); err != nil {
 		return err
@@ -101,8 +101,8 @@ func (p *Process) start(c *Command) error {
 func (p *Process) release() {
 	signal.Stop(p.signals)
 	p.job.close()
-	if p.secret != "" {
-		os.Remove(p.secret)
+	for _, name := range p.secrets {
+		os.Remove(name)
 	}
 	close(p.done)
 }

@@ -86,7 +86,7 @@ func TestJobEndsWithWrapper(t *testing.T) {
 func TestShellAndSecret(t *testing.T) {
 	var out strings.Builder
 	p, err := child.Start(child.Command{
-		Args: child.Shell(`type "%FILE%"& echo %FILE%& exit 7`), Stdout: &out, SecretName: "FILE", Secret: []byte("secret "),
+		Args: child.Shell(`type "%FILE%"& echo %FILE%& exit 7`), Stdout: &out, Secrets: []child.Secret{{Variable: "FILE", Data: []byte("secret ")}},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -14,16 +14,16 @@ func secretFile(data []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	removeAtEnd = f.Name()
+	removeAtEnd = append(removeAtEnd, f.Name())
 	_, err = f.Write(data)
 	return f.Name(), errors.Join(err, f.Close())
 }
 
-// removeAtEnd is the name of a file to remove when the supervisor ends. It may be empty.
-var removeAtEnd string
+// removeAtEnd has the names of files to remove when the supervisor ends.
+var removeAtEnd []string
 
-func removeSecret() {
-	if removeAtEnd != "" {
-		os.Remove(removeAtEnd)
+func removeSecrets() {
+	for _, name := range removeAtEnd {
+		os.Remove(name)
 	}
 }

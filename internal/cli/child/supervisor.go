@@ -37,8 +37,9 @@ type plan struct {
 	Until     time.Duration // deadline by clock, or 0
 	Reserve   time.Duration
 	Reload    syscall.Signal
+	Secrets   []Secret
 
-	SecretName string // environment variable with the name of the secret's file; empty without a secret
+	SecretName string // with Secret, from a caller up to release 0.10 whose file has been replaced
 	Secret     []byte
 }
 
@@ -112,7 +113,7 @@ func supervise(control *os.File) {
 	if in.Decode(&p) != nil {
 		return
 	}
-	defer removeSecret()
+	defer removeSecrets()
 	for _, s := range forwarded { // the caller forwards them; it receives them too if a whole service is stopped
 		if !signal.Ignored(s) {
 			signal.Notify(make(chan os.Signal, 1), s)
@@ -149,13 +150,16 @@ func supervise(control *os.File) {
 func (s *supervisor) start(p *plan) report {
 	env := words(p.Env)
 	if p.SecretName != "" {
-		name, err := storeSecret(p.Secret)
+		p.Secrets = []Secret{{p.SecretName, p.Secret}}
+	}
+	for _, secret := range p.Secrets {
+		name, err := storeSecret(secret.Data)
 		if err != nil {
-			return report{Problem: "couldn't keep the session's secret: " + err.Error()}
+			return report{Problem: "couldn't create the file for " + secret.Variable + ": " + err.Error()}
 		}
 		// Of two entries, a program may take the first, which is that of an outer command.
-		env = slices.DeleteFunc(env, func(v string) bool { return strings.HasPrefix(v, p.SecretName+"=") })
-		env = append(env, p.SecretName+"="+name)
+		env = slices.DeleteFunc(env, func(v string) bool { return strings.HasPrefix(v, secret.Variable+"=") })
+		env = append(env, secret.Variable+"="+name)
 	}
 	if s.until > 0 && clock() >= s.until-s.reserve {
 		return report{Why: byTime}

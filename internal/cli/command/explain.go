@@ -1,7 +1,6 @@
 package command
 
 import (
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -17,40 +16,43 @@ func Explain(g *Globals) *cobra.Command {
 	return g.WithFlags(&cobra.Command{
 		Use:   "explain",
 		Short: "Show the settings of this command line tool, and where each comes from",
-		Long: `Show the settings of this command line tool, and where each comes from: a flag, an environment
-variable, a context or the default, in this order of precedence. It sends no request.`,
+		Long: `Show the settings of this command line tool, and where each comes from. It sends no request.
+"coord contexts --help" has the order of the sources.`,
 		Example: "  coord contexts explain\n  COORD_TIMEOUT=3s coord contexts explain -o json",
 		Args:    NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			said := map[string]string{}
-			c.Flags().VisitAll(func(f *pflag.Flag) {
-				env := config.EnvName(f.Name)
-				switch {
-				case f.Changed:
-					said[f.Name] = "--" + f.Name
-				case os.Getenv(env) != "":
-					said[f.Name] = env
-				}
-			})
 			if err := g.Prepare(c); err != nil {
 				return err
 			}
-			return g.explain(said)
+			if _, err := loadContexts(); err != nil { // a command with its own endpoints goes on without it
+				return err
+			}
+			return g.explain()
 		},
 	})
 }
 
-// explain prints the settings. said has the source of each one that doesn't come from a context or the default.
-func (g *Globals) explain(said map[string]string) error {
-	all, err := loadContexts()
-	if err != nil {
-		return err
+// origin describes the source of a setting. Scripts may compare these texts.
+func (g *Globals) origin(name string) string {
+	switch g.from[name] {
+	case byFlag:
+		return "--" + name
+	case byVariable:
+		return config.EnvName(name)
+	case byContext:
+		return "context " + g.context
+	case byOuter:
+		return "outer command"
+	case byDataDir:
+		return "COORD_DATA_DIR"
 	}
-	name := all.Current
-	if g.context != "" {
-		name = g.context
+	if name == "context" && g.context != "" {
+		return "coord context use"
 	}
-	used := name != "" && said["endpoints"] == ""
+	return "default"
+}
+
+func (g *Globals) explain() (err error) {
 	p := NewPrinter(g)
 	rows := [][]string{{"SETTING", "VALUE", "FROM"}}
 	form := map[string]map[string]string{}
@@ -58,41 +60,25 @@ func (g *Globals) explain(said map[string]string) error {
 		rows = append(rows, []string{name, Plain(value), from})
 		form[name] = map[string]string{"value": value, "from": from}
 	}
+
 	g.flags.VisitAll(func(f *pflag.Flag) {
-		value, from := f.Value.String(), said[f.Name]
-		switch {
-		case from != "":
-		case used && f.Name == "endpoints", used && (f.Name == "user" || f.Name == "tls-dir" || f.Name == "token-file") && value != "":
-			from = "context " + name
-		case f.Name == "endpoints" && strings.HasPrefix(g.Endpoints[0], "unix:"):
-			from = "COORD_DATA_DIR"
-		case f.Name == "context" && name != "":
-			from = "coord context use" // scripts may compare this value, so it keeps the singular
-		default:
-			from = "default"
-		}
-		switch f.Name {
-		case "endpoints":
+		value := f.Value.String()
+		if f.Name == "endpoints" {
 			value = shownEndpoints(g.Endpoints)
-		case "context":
-			value = name
 		}
-		add(f.Name, value, from)
+		add(f.Name, value, g.origin(f.Name))
 	})
-	addSecret := func(what, value string) {
-		switch env := config.EnvName(what); {
-		case value == "":
-			add(what, "", "default")
-		case what == "token" && g.tokenFile != "":
-			add(what, "(set)", "token-file")
-		case os.Getenv(env) != "":
-			add(what, "(set)", env)
+	for _, name := range []string{"password", "token"} {
+		switch {
+		case *g.setting(name) == "":
+			add(name, "", "default")
+		case name == "token" && g.tokenFile != "":
+			add(name, "(set)", "token-file")
 		default:
-			add(what, "(set)", "context "+name)
+			add(name, "(set)", g.origin(name))
 		}
 	}
-	addSecret("password", g.password)
-	addSecret("token", g.token)
+
 	if g.Output == "json" {
 		err = p.Encode(form)
 	} else {

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
@@ -53,41 +51,6 @@ func nextFor(path, next string) string {
 	}
 	next = strings.ReplaceAll(next, "{parent}", Pasteable(parent))
 	return strings.TrimRight(strings.ReplaceAll(next, "{path}", Pasteable(path)), " ")
-}
-
-// Pasteable returns s in a form that can be copied from a terminal into a shell. Characters that a terminal can't show
-// are written as escapes in $'…', which interactive shells support.
-func Pasteable(s string) string {
-	if printable([]byte(s)) && !strings.ContainsAny(s, "\n\t") {
-		return ShellQuote(s)
-	}
-	var b strings.Builder
-	for len(s) > 0 {
-		r, n := utf8.DecodeRuneInString(s)
-		switch {
-		case r == '\'' || r == '\\':
-			b.WriteString(`\` + s[:n])
-		case unicode.IsPrint(r) && (r != utf8.RuneError || n > 1):
-			b.WriteString(s[:n])
-		default:
-			for _, c := range []byte(s[:n]) {
-				fmt.Fprintf(&b, `\%03o`, c)
-			}
-		}
-		s = s[n:]
-	}
-	return "$'" + b.String() + "'"
-}
-
-// ShellQuote returns s as one word for any shell.
-func ShellQuote(s string) string {
-	plain := func(r rune) bool {
-		return (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || (r >= '0' && r <= '9') || strings.ContainsRune("/._-:=@%+,", r)
-	}
-	if s != "" && strings.IndexFunc(s, func(r rune) bool { return !plain(r) }) < 0 {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
 // Reason returns the reason for an error, on one line.

@@ -7,6 +7,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
 )
 
 // ScriptLock is a lock or term that a script was granted.
@@ -38,8 +40,17 @@ func ScriptLocks() (locks []ScriptLock) {
 // lack a broken lock, and include the locks of parallel jobs.
 type Grants struct {
 	Session, Endpoints string
+	Cluster            uint64 `json:",omitempty"` // 0 from a command of release 0.10
 	SecretFile         string `json:",omitempty"` // the command itself doesn't know it, so its program adds it
 	Locks              []ScriptLock
+}
+
+// SameCluster reports whether two sessions are known to be in one cluster.
+func (g Grants) SameCluster(other Grants) bool {
+	if g.Cluster != 0 && other.Cluster != 0 {
+		return g.Cluster == other.Cluster
+	}
+	return g.Endpoints == other.Endpoints || endpoint.Overlap(strings.Split(g.Endpoints, ","), strings.Split(other.Endpoints, ","), false)
 }
 
 // Secret returns the secret of the session, or "" if its command has ended.

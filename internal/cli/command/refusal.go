@@ -30,7 +30,7 @@ func (g *Globals) recordRefusal(r slog.Record) {
 // refusalOr returns the reason of a recent refusal, or else other.
 func (g *Globals) refusalOr(other string) string {
 	if r := g.refused.Load(); r != nil && time.Since(r.at) < refusalLife {
-		return Reason(r.err)
+		return g.AdviseIn(Reason(r.err))
 	}
 	return other
 }

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
+	"github.com/coord-kv/coord/internal/recipe"
 )
 
 // InSessions calls work with one new session after the other, until it returns false, and closes each of them. The first
@@ -103,6 +106,38 @@ func SessionSecret(flag string) string {
 	}
 	b, _ := os.ReadFile(os.Getenv("COORD_SESSION_SECRET_FILE")) // without the file, the secret is empty
 	return strings.TrimSpace(string(b))
+}
+
+// SecretToSend returns SessionSecret(id), or an error if there is none, or if it belongs to the
+// session of an outer command in another cluster.
+//
+// Other endpoints may still be that cluster, such as a member's socket, so its ID decides. Going on
+// without the session instead would drop the guard of a transaction.
+func (a *Invocation) SecretToSend(ctx context.Context, id string) (string, error) {
+	secret := SessionSecret(id)
+	if secret == "" {
+		return "", NoSecret(id)
+	}
+
+	all, _ := InheritedGrants(id)
+	i := slices.IndexFunc(all, func(g Grants) bool { return g.Secret() == secret })
+	if i < 0 || all[i].Cluster == 0 || endpoint.Covers(strings.Split(all[i].Endpoints, ","), a.Endpoints, false) {
+		return secret, nil
+	}
+
+	client, err := a.Dial(ctx)
+	if err != nil {
+		return "", NotReached(err, "find out whether session "+all[i].Session+" belongs to this cluster")
+	}
+	defer client.Close()
+	if client.Conn().(recipe.Identifier).ClusterID() != all[i].Cluster {
+		return "", &Error{
+			Code: ExitDenied, Err: fmt.Errorf("session %s belongs to another cluster than %s", all[i].Session, a.clusterName()),
+			Why:  "the command that runs this one has opened it at " + all[i].Endpoints + ", so its secret isn't sent",
+			Next: "to work without that session and its locks, put COORD_SESSION= before this command",
+		}
+	}
+	return secret, nil
 }
 
 // NoSecret returns the error for a request in a session whose secret isn't set.

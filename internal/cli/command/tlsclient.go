@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -27,10 +26,6 @@ func (t *clientTLS) register(f *pflag.FlagSet) {
 	PathVar(f, &t.files.Key, "cert-key", "", "", "file with the private key of --cert") // config rollback has a flag --key
 }
 
-func isTLSFlag(name string) bool {
-	return slices.Contains([]string{"tls-dir", "cacert", "cert", "cert-key"}, name)
-}
-
 // prepare reads the files, if any are set. The default endpoint and endpoints without a scheme then use HTTPS.
 func (t *clientTLS) prepare(g *Globals) (err error) {
 	if t.files == (certs.ClientFiles{}) {
@@ -39,7 +34,7 @@ func (t *clientTLS) prepare(g *Globals) (err error) {
 	if t.config, err = t.files.Config(); err != nil {
 		return TLSFilesError(ExitUsage, err)
 	}
-	if g.hasDefaultEndpoint() {
+	if g.from["endpoints"] == byDefault {
 		g.Endpoints = []string{localMember(os.Getenv("COORD_LISTEN"))}
 	}
 	for i, text := range g.Endpoints {

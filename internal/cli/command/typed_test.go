@@ -26,7 +26,7 @@ func TestProposeAgain(t *testing.T) {
 			c.Flags().String("idempotency-key", "k-1", "")
 		}
 		e := Failed(unknown, "do it").(*Error)
-		(&Invocation{Cmd: c}).complete(e)
+		(&Invocation{Globals: &Globals{}, Cmd: c}).complete(e)
 		if e.Next != want {
 			t.Errorf("coord %s: %s, want %s", line, e.Next, want)
 		}

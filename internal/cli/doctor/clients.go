@@ -30,7 +30,8 @@ func lockWaiters(c *Cluster) (all []health.Finding) {
 			}
 			all = append(all, finding(condition.Warning, fmt.Sprintf("%d clients wait for the lock %s", l.Waiters, l.Name),
 				step("see who holds it, and since when", append([]string{"coord", "locks", "show"}, name...)...),
-				step("if the holder hangs, pass the lock on", append([]string{"coord", "locks", "break"}, name...)...)))
+				step("if the holder hangs, pass the lock on, with the token that is shown there",
+					append([]string{"coord", "locks", "break", "--token", "TOKEN"}, name...)...)))
 		}
 	}
 	return all

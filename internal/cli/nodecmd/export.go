@@ -102,7 +102,7 @@ func exportFailed(a *command.Invocation, err error, root string) error {
 	failed := command.Failed(err, "export %s", root)
 	if e, ok := errors.AsType[*command.Error](failed); ok && errors.Is(err, context.DeadlineExceeded) {
 		e.Why += "; a member reads the whole subtree before it responds"
-		e.Next, e.Again = cmp.Or(command.Typed(a.Cmd).Again("timeout", (10*a.Timeout).String()), "raise --timeout"), true
+		e.Next, e.Again = cmp.Or(a.Again("timeout", (10*a.Timeout).String()), "raise --timeout"), true
 	}
 	return failed
 }

@@ -177,7 +177,7 @@ func missingParent(a *command.Invocation, out, err error, node string) error {
 	e, ok := errors.AsType[*op.Error](err)
 	if ok && e.Code == op.NoNode && e.Path != node {
 		x := out.(*command.Error)
-		x.Next, x.Again = cmp.Or(command.Typed(a.Cmd).Again("parents"), "give -p to create missing parents"), true
+		x.Next, x.Again = cmp.Or(a.Again("parents"), "give -p to create missing parents"), true
 	}
 	return out
 }
@@ -248,7 +248,10 @@ alive, so the node is deleted or will be.`,
 			a.Progress("creating %s", args[0])
 			w := o.WriteOptions(a.Cmd)
 			if o.Ephemeral {
-				w.Session, w.Secret = o.session, command.SessionSecret(o.session)
+				w.Session = o.session
+				if w.Secret, err = a.SecretToSend(ctx, o.session); err != nil {
+					return err
+				}
 			}
 			return o.create(ctx, a, args[0], data, w)
 		}),

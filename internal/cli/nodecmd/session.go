@@ -262,10 +262,11 @@ Exit code 3: it has ended. 5: with --hold, it couldn't be kept alive, so it has 
 		Example: "  coord " + f.noun + "s keepalive s-5\n  coord " + f.noun + "s keepalive --hold &",
 		Args:    f.idArgs,
 		RunE: f.g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
-			l := &keptSession{SessionRoutes: f.SessionRoutes, a: a, id: f.id(args), secret: command.SessionSecret(f.id(args))}
-			if l.secret == "" {
-				return command.NoSecret(l.id)
+			secret, err := a.SecretToSend(ctx, f.id(args))
+			if err != nil {
+				return err
 			}
+			l := &keptSession{SessionRoutes: f.SessionRoutes, a: a, id: f.id(args), secret: secret}
 			alive, answer, err := l.keepAlive(ctx)
 			if err != nil {
 				return command.Failed(err, "keep %s alive", l.id)
@@ -305,11 +306,12 @@ func (f *sessionCommands) setTTL() *cobra.Command {
 		RunE: f.g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			ttl, _ := time.ParseDuration(args[0]) // Args has already checked it
 			id := f.id(args[1:])
-			if command.SessionSecret(id) == "" {
-				return command.NoSecret(id)
+			secret, err := a.SecretToSend(ctx, id)
+			if err != nil {
+				return err
 			}
 			in := spec.SessionTTL{SessionName: spec.SessionName{ID: id}, TTL: ttl}
-			alive, answer, err := coord.Ask(ctx, a.Client, f.Update, &in, command.WriteOptions{Secret: command.SessionSecret(id)}.Header())
+			alive, answer, err := coord.Ask(ctx, a.Client, f.Update, &in, command.WriteOptions{Secret: secret}.Header())
 			if err != nil {
 				return command.Failed(err, "change the ttl of %s", id)
 			}
@@ -336,11 +338,12 @@ permission to administer the root. Nodes that were created with a ttl then stay 
 		Example: "  coord " + f.noun + "s " + verb + " s-5\n  coord " + f.noun + "s " + verb + " s-5 --kill",
 		Args:    f.idArgs,
 		RunE: f.g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
-			id, secret := f.id(args), command.SessionSecret(f.id(args))
-			if kill || a.Cmd.CalledAs() == "kill" {
-				secret = ""
-			} else if secret == "" {
-				return command.NoSecret(id)
+			id, secret := f.id(args), ""
+			if !kill && a.Cmd.CalledAs() != "kill" {
+				var err error
+				if secret, err = a.SecretToSend(ctx, id); err != nil {
+					return err
+				}
 			}
 			_, answer, err := coord.Ask(ctx, a.Client, f.Close, &spec.SessionName{ID: id}, command.WriteOptions{Secret: secret}.Header())
 			if err != nil {

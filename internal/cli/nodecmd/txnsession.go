@@ -26,10 +26,11 @@ func chooseSession(ctx context.Context, a *command.Invocation, w *command.WriteO
 	if w.Session == "" {
 		return nil
 	}
-	w.Secret = command.SessionSecret(named)
-	if w.Secret == "" {
-		return command.NoSecret(w.Session)
+	secret, err := a.SecretToSend(ctx, w.Session)
+	if err != nil {
+		return err
 	}
+	w.Secret = secret
 	if named != "" || !isOfOneRun(w.Session) {
 		return nil
 	}
@@ -77,11 +78,11 @@ func leaveSession(ctx context.Context, a *command.Invocation, w *command.WriteOp
 	}
 
 	all, own := command.InheritedGrants(w.Session)
-	cluster := strings.Join(a.Endpoints, ",")
+	here := command.Grants{Endpoints: strings.Join(a.Endpoints, ",")}
 	if own != nil {
-		cluster = own.Endpoints
+		here = *own
 	} else if w.Session == os.Getenv("COORD_LOCK_SESSION") {
-		all = append(all, command.Grants{Session: w.Session, Endpoints: cluster, Locks: command.ScriptLocks()})
+		all = append(all, command.Grants{Session: w.Session, Endpoints: here.Endpoints, Locks: command.ScriptLocks()})
 	}
 
 	fenced := false
@@ -92,7 +93,7 @@ grants:
 			if l.Name == "" || seen[l.Name] || command.HasReleaseMark(command.SessionSecret(g.Session), l.Token) {
 				continue
 			}
-			if g.Endpoints != cluster {
+			if !g.SameCluster(here) {
 				a.Note("%q doesn't fence the transaction, because its command has other endpoints", l.Name)
 				continue
 			}

@@ -86,7 +86,7 @@ func (c valueChange) printLines(a *command.Invocation, more string) {
 		a.Out.Line("  %s", line)
 	}
 	if cut {
-		a.Out.Line("  for all of it: %s", command.Typed(a.Cmd).SameService(a.Cmd, more))
+		a.Out.Line("  for all of it: %s", a.AdviseLine(more))
 	}
 }
 

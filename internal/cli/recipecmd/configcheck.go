@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/cli/child"
+	"github.com/coord-kv/coord/internal/cli/command"
 )
 
 const (
@@ -46,7 +47,7 @@ func (e *failedCheck) Error() string {
 }
 
 // verify runs the check of a file on a copy of its new contents. env is the environment of the program.
-func (m *renderedFile) verify(text []byte, env []string) error {
+func (m *renderedFile) verify(a *command.Invocation, text []byte, env []string) error {
 	candidate, err := m.candidate(text)
 	if err != nil {
 		return &failedCheck{m.dest, "couldn't begin", err.Error()}
@@ -60,13 +61,13 @@ func (m *renderedFile) verify(text []byte, env []string) error {
 	if line == m.check {
 		line = strings.TrimSpace(line) + " " + name
 	}
-	return runCheck(line, append(env[:len(env):len(env)], "COORD_FILE="+candidate), m.dest, candidate, m.dest)
+	return runCheck(a, line, append(env[:len(env):len(env)], "COORD_FILE="+candidate), m.dest, candidate, m.dest)
 }
 
 // runCheck runs a check in a shell. renames are pairs of a text in its output and the replacement.
-func runCheck(line string, env []string, subject string, renames ...string) error {
+func runCheck(a *command.Invocation, line string, env []string, subject string, renames ...string) error {
 	var output bytes.Buffer
-	p, err := child.Start(child.Command{
+	p, err := a.StartProgram(child.Command{
 		Args: child.Shell(line), Env: env, Stdout: &output, Stderr: &output, Deadline: time.Now().Add(checkTime),
 	})
 	if err != nil {

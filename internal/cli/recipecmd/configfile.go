@@ -77,7 +77,7 @@ func (f *valuesFile) advise(a *command.Invocation, choice *valuefile.ChoiceError
 	case choice.Value == "":
 		return "add --" + choice.Option
 	}
-	return cmp.Or(command.Typed(a.Cmd).Again(choice.Option, choice.Value), "add --"+choice.Option+" "+choice.Value)
+	return cmp.Or(a.Again(choice.Option, choice.Value), "add --"+choice.Option+" "+choice.Value)
 }
 
 // valuesToSet reads the values from the arguments, a file or standard input.

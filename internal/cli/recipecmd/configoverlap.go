@@ -44,8 +44,8 @@ func warnOfOverlaps(ctx context.Context, a *command.Invocation, app string, set 
 	})
 	stale = append(stale, belowEmptied(stored.Values, set, fromFile)...)
 	if len(stale) > 0 {
-		a.Warn("a list or mapping still has %s from before: %s; if that isn't intended, use coord config rm",
-			phrase.Plural(len(stale), "key"), strings.Join(stale, " "))
+		a.Warn("a list or mapping still has %s from before: %s; if that isn't intended, use %s",
+			phrase.Plural(len(stale), "key"), strings.Join(stale, " "), a.Advise("config rm"))
 	}
 }
 

@@ -87,11 +87,6 @@ func noteBelow(a *command.Invocation, format string, args ...any) {
 	a.Note(format, args...)
 }
 
-// proposal returns a command for the same cluster and user as this one.
-func proposal(a *command.Invocation, words string, names ...string) string {
-	return command.Typed(a.Cmd).SameService(a.Cmd, command.Proposal(words, names...))
-}
-
 func timeCell(t op.Time) string {
 	if t == 0 {
 		return "-"

@@ -108,13 +108,13 @@ func (o *onceFlags) notBegun(ctx context.Context, a *command.Invocation, name st
 	case errors.Is(err, once.ErrDone), errors.Is(err, once.ErrRunning):
 		why := strings.TrimPrefix(err.Error(), "once: ")
 		if t, ok := errors.AsType[*algorithm.Taken](err); ok && t.Overdue {
-			a.Warn("skipped %q: %s; if it hangs, stop it with: %s", name, why, stopRun(a, name))
+			a.Warn("skipped %q: %s; if it hangs, stop it with: %s", name, why, stopRun(a, name, t.Token))
 		} else {
 			a.Note("nothing to do for %q: %s", name, why)
 		}
 		if errors.Is(err, once.ErrDone) {
 			period := recipenode.OnceDir + "/" + name + "/" + recipenode.Period
-			a.Note("to begin a new period now: %s", proposal(a, "rm", period))
+			a.Note("to begin a new period now: %s", a.Advise("rm", period))
 			a.Note("give a run by hand an --every that ends before the next scheduled start, or that start is skipped")
 		}
 		if o.NotGot == 0 {

@@ -3,6 +3,7 @@ package recipecmd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -10,6 +11,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/recipenode"
+	"github.com/coord-kv/coord/op"
 )
 
 // guessedVerbs are words that people try as subcommands of coord once.
@@ -28,8 +30,11 @@ func withJobList(g *command.Globals, c *cobra.Command) *cobra.Command {
 		err := check(c, args)
 		if e, ok := errors.AsType[*command.Error](err); ok && c.ArgsLenAtDash() < 0 && len(args) > 0 && slices.Contains(guessedVerbs, args[0]) {
 			e.Err = errors.New("coord once has only the command ls, which takes no name")
-			e.Why = "to stop a run: coord rm /once/NAME/run; to run a program: coord once NAME -- CMD"
-			e.Next = command.Typed(c).SameService(c, "coord once ls")
+			e.Why = "the list says how to stop a run that is overdue; to run a program: coord once NAME -- CMD"
+			e.Next = "coord once ls"
+			if g.Prepare(c) == nil {
+				e.Next = g.Advise("once ls")
+			}
 		}
 		return err
 	}
@@ -43,7 +48,7 @@ func withJobList(g *command.Globals, c *cobra.Command) *cobra.Command {
 }
 
 func printJobs(ctx context.Context, a *command.Invocation, _ []string) error {
-	var overdue []string
+	var overdue []spec.Once
 	head := [][]string{{"JOB", "STATE", "RUN BY", "SINCE", "LAST RUN", "TOOK", "RESULT"}}
 	err := a.Listing("once", spec.Page{}, head, func(p spec.Page) ([]byte, string, [][]string, error) {
 		l, answer, err := command.Ask(ctx, a, spec.ListOnce, &p, a.ReadHeader())
@@ -54,7 +59,7 @@ func printJobs(ctx context.Context, a *command.Invocation, _ []string) error {
 		for i, job := range l.Details {
 			known[job.Once] = &l.Details[i]
 			if job.Run != nil && job.Run.Overdue {
-				overdue = append(overdue, job.Once)
+				overdue = append(overdue, job)
 			}
 		}
 
@@ -73,8 +78,8 @@ func printJobs(ctx context.Context, a *command.Invocation, _ []string) error {
 		return err
 	}
 
-	for _, name := range overdue {
-		noteBelow(a, "the run of %q has outlasted its period; if it hangs, stop it with: %s", name, stopRun(a, name))
+	for _, job := range overdue {
+		noteBelow(a, "the run of %q has outlasted its period; if it hangs, stop it with: %s", job.Once, stopRun(a, job.Once, job.Run.Token))
 	}
 	return nil
 }
@@ -90,7 +95,9 @@ func jobRow(job *spec.Once) []string {
 	return row
 }
 
-// stopRun returns the command that stops the run of a job.
-func stopRun(a *command.Invocation, name string) string {
-	return proposal(a, "rm", recipenode.OnceDir+"/"+name+"/"+recipenode.Run)
+// stopRun returns the command that stops this run of a job, and no later one. The token is the zxid
+// that has created the run's node, whose version stays 0.
+func stopRun(a *command.Invocation, name string, token op.Zxid) string {
+	path := recipenode.OnceDir + "/" + name + "/" + recipenode.Run
+	return a.Advise(fmt.Sprintf("rm %s --if-match %d.0", command.Pasteable(path), token))
 }

@@ -156,7 +156,7 @@ func printItems(ctx context.Context, a *command.Invocation, name string, p spec.
 
 	// In a long queue, that row has scrolled away.
 	if err == nil && oldest != "" && a.Output == "table" {
-		noteBelow(a, "item %s has been taken for %s; if its job hangs: %s", oldest, age(time.Since(since)), proposal(a, "queues fail", name, oldest))
+		noteBelow(a, "item %s has been taken for %s; if its job hangs: %s", oldest, age(time.Since(since)), a.Advise("queues fail", name, oldest))
 	}
 	return err
 }

@@ -166,7 +166,7 @@ func (o *popFlags) process(ctx context.Context, a *command.Invocation, s *coord.
 		return err
 	}
 	if e, ok := errors.AsType[*command.Error](err); ok && j.lost {
-		a.Warn("%v: %s", e.Err, e.Why)
+		a.Warn("%v: %s", e.Err, a.AdviseIn(e.Why))
 	} else if j.failure != "" {
 		a.Note("attempt %d of item %s has failed: %s", x.Attempts, x.ID, j.failure)
 	}

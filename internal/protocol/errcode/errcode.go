@@ -59,7 +59,7 @@ func For(e *op.Error) Info {
 	if e.Code == op.QuotaExceeded && strings.HasPrefix(e.Detail, QueueFull) {
 		i.HTTP = "Try again after consumers have acknowledged items, or raise max_items or max_bytes with PUT /v1/queues/{base}, " +
 			"which resets the limits that it omits."
-		i.Command = "wait for consumers, or raise --items or --bytes with coord queues limits {base}"
+		i.Command = "wait for consumers, or raise --items or --bytes: coord queues limits {base}"
 		i.Go = "Try again after consumers have acknowledged items, or raise the queue's Limits with Configure."
 	}
 	if e.Code == op.NodeExists && strings.HasPrefix(e.Detail, e.Path+OtherKind) {

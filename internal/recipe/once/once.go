@@ -61,6 +61,7 @@ type State struct {
 type Taken struct {
 	Running bool    // the job is running
 	Overdue bool    // that run has outlasted its period
+	Token   op.Zxid // of that run
 	Owner   string  // who runs the job, or started the unfinished run
 	Since   op.Time // start of that run
 	Last    *Record // the run that has finished in this period; nil if there is none
@@ -301,7 +302,7 @@ func (o *Once) record(n *op.Node) (*Record, error) {
 func (s State) Taken(atMostOnce bool) *Taken {
 	switch {
 	case s.Run != nil:
-		return &Taken{Running: true, Overdue: s.Period == nil, Owner: s.Run.Owner, Since: s.Run.Since}
+		return &Taken{Running: true, Overdue: s.Period == nil, Token: s.Run.Token, Owner: s.Run.Owner, Since: s.Run.Since}
 	case s.Period == nil:
 		return nil
 	case s.Last != nil && s.Last.Token == s.Period.Token:

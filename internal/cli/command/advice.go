@@ -1,0 +1,169 @@
+package command
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
+	"github.com/coord-kv/coord/internal/protocol/outer"
+)
+
+// An advised command may be pasted into another shell, as from the mail of cron, or after a switch
+// of the context. So it names the cluster and the caller, wherever they have come from. The console
+// has its twin in cli.js.
+
+// serviceFlags returns the flags that name the cluster and the caller, each with its value. With
+// typed false, it leaves out those of the command line.
+func (g *Globals) serviceFlags(typed bool) (flags []string) {
+	add := func(name, value string) {
+		if typed || g.from[name] != byFlag {
+			flags = append(flags, "--"+name, value)
+		}
+	}
+
+	// As a flag, the context would override a secret of the environment, which has no flag itself.
+	secretVariable := g.from["token"] == byVariable || (g.from["password"] == byVariable && g.inContext != nil && g.inContext.Password != "")
+	namesContext := g.inContext != nil && (g.from["context"] == byFlag || !secretVariable)
+
+	switch from := g.from["endpoints"]; {
+	case from == byDefault:
+	case namesContext && from != byFlag && endpoint.Covers(g.Endpoints, g.inContext.Endpoints, g.hasTLS()):
+	default:
+		add("endpoints", g.givenEndpoints)
+	}
+	if namesContext {
+		add("context", g.context)
+	}
+
+	for _, name := range callerSettings {
+		value, from := *g.setting(name), g.from[name]
+		switch {
+		case value == "", name == "password", name == "token", !outer.Lasting(value):
+		case from == byContext && namesContext, from != byFlag && g.usesSocket():
+		default:
+			add(name, value)
+		}
+	}
+	return flags
+}
+
+// Advise returns a command with these names as arguments, for this cluster and caller.
+func (g *Globals) Advise(command string, names ...string) string {
+	return g.AdviseLine(Proposal(command, names...))
+}
+
+// quoted matches the parts of a line that Pasteable has quoted.
+var quoted = regexp.MustCompile(`'[^']*'|\\.`)
+
+// AdviseLine adds this cluster and caller to a line that is one command, with quoted words.
+func (g *Globals) AdviseLine(line string) string {
+	words := strings.Fields(quoted.ReplaceAllString(line, "_"))
+	target := g.advised(words)
+	if target == nil {
+		return line
+	}
+
+	own := words
+	if end := slices.Index(words, "--"); end >= 0 {
+		own = words[:end]
+	}
+	flags := g.serviceFlags(true)
+	if i := slices.Index(own, "--endpoints"); i >= 0 && i+1 < len(own) { // the advice is for another member
+		if strings.HasPrefix(own[i+1], "unix:") || strings.Contains(line, " --endpoints 'unix:") {
+			return line // and for its machine, which has neither this user's context nor files
+		}
+		if len(flags) > 0 && flags[0] == "--endpoints" {
+			flags = flags[2:]
+		}
+	}
+
+	if len(own) < len(words) || !takesFlags(target) { // after "--", flags would be arguments
+		return "coord" + shellWords(flags) + strings.TrimPrefix(line, "coord")
+	}
+	return line + shellWords(flags)
+}
+
+// mention matches "coord" and the words that may follow it as the name of a command. It leaves out
+// what begins a text in double quotes, which is usually a name.
+var mention = regexp.MustCompile("(?m)(?:^|[ (`])(coord(?: [a-z-]+)+)")
+
+// AdviseIn adds this cluster and caller to the commands that a sentence mentions. Members write
+// such sentences too. The flags follow the name of a command, because its end isn't known.
+func (g *Globals) AdviseIn(text string) string {
+	flags := shellWords(g.serviceFlags(true))
+	if strings.Contains(text, flags) { // there are none, or Advise has added them
+		return text
+	}
+
+	var done string
+	for at := mention.FindStringSubmatchIndex(text); at != nil; at = mention.FindStringSubmatchIndex(text) {
+		end, added := at[2]+len("coord"), ""
+		if c := g.advised(strings.Fields(text[at[2]:at[3]])); c != nil {
+			added = flags
+			if takesFlags(c) {
+				end = at[2] + len(c.CommandPath())
+			}
+		}
+		done, text = done+text[:end]+added, text[end:]
+	}
+	return done + text
+}
+
+// advised returns the command that words begin with, or nil if that doesn't use a cluster.
+func (g *Globals) advised(words []string) *cobra.Command {
+	if g.root == nil || slices.Contains(words, "--help") {
+		return nil
+	}
+
+	c := g.root
+	for _, word := range words[1:] {
+		i := slices.IndexFunc(c.Commands(), func(sub *cobra.Command) bool { return sub.Name() == word })
+		if i < 0 {
+			break
+		}
+		c = c.Commands()[i]
+	}
+
+	if f := c.Flags().Lookup("endpoints"); c == g.root || f == nil || !IsGlobal(f) {
+		return nil
+	}
+	return c
+}
+
+// takesFlags reports whether the flags keep their meaning after the name of c. A --token-file of
+// its own would make the caller's token that of another account.
+func takesFlags(c *cobra.Command) bool { return IsGlobal(c.Flags().Lookup("token-file")) }
+
+// AdviseError adds this cluster and caller to the commands of an error. Its next step is a
+// sentence, a command, or a sentence that ends with a colon and a command.
+func (g *Globals) AdviseError(e *Error) {
+	if e.Code != ExitUsage || !strings.HasPrefix(e.Why, "usage: ") {
+		e.Why = g.AdviseIn(e.Why)
+	}
+
+	switch words, command, ok := strings.Cut(e.Next, ": coord "); {
+	case e.Again:
+	case strings.HasPrefix(e.Next, "coord "):
+		e.Next = g.AdviseLine(e.Next)
+	case ok:
+		e.Next = g.AdviseIn(words) + ": " + g.AdviseLine("coord "+command)
+	default:
+		e.Next = g.AdviseIn(e.Next)
+	}
+}
+
+// Again returns this command with a flag, which replaces the same flag if the line has it. It
+// returns "" if the line can't be shown.
+func (a *Invocation) Again(flag string, value ...string) string {
+	return Typed(a.Cmd).again(flag, value, a.serviceFlags(false))
+}
+
+func shellWords(words []string) (text string) {
+	for _, word := range words {
+		text += " " + Pasteable(word)
+	}
+	return text
+}
