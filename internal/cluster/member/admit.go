@@ -109,6 +109,9 @@ func (m *Member) seat(ctx context.Context, r *replica.Replica, fresh peer.Member
 	if !m.reachesMajority() { // a change would wait until the request has timed out, and look like a fault of the network
 		return fmt.Errorf("%s has the cluster's data, but no majority: start the other members that have data, or restore the cluster from %[1]s", m.cfg.Name)
 	}
+	if m.isForeign(m.membership()) { // the new address would make the others usable
+		return fmt.Errorf("%s is still starting", m.cfg.Name)
+	}
 	if old := m.lostMember(ctx, r, fresh); old != 0 {
 		if err := change(ctx, r, &op.SetMember{Name: fresh.Name, Action: op.ReplaceMember, IfID: old}); err != nil {
 			return err

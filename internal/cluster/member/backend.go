@@ -211,7 +211,7 @@ func (m *Member) applyPlan(s *op.Status) {
 		x.Name, latest[p.Name] = p.Name, x
 		x.Up = x.Up && p.Up // a stream in one direction isn't enough
 		if m.cfg.Listener != nil {
-			x.PeerAddr = cmp.Or(p.Addr, x.PeerAddr)
+			x.PeerAddr = cmp.Or(m.recordedAddr(p.ID), x.PeerAddr)
 		}
 	}
 	if m.removed.Load() { // it may never receive the entry that says so

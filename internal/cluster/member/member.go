@@ -127,6 +127,8 @@ type Member struct {
 	updating iolock.Mutex  // held by updatePeers
 	changed  chan struct{} // has a token if the members may have changed
 	removed  atomic.Bool   // this member has left the cluster for good
+	former   []string      // addresses that this member had before; constant after Open
+	erased   bool          // eraseForeignAddrs has succeeded; only followMembers uses it
 
 	conditions                           *condition.List
 	serving, changing, expiring, standby condition.Slot // see addConditions
@@ -202,6 +204,7 @@ func (m *Member) prepare() (err error) {
 	if err := m.identify(); err != nil {
 		return err
 	}
+	m.recallAddrs()
 	m.network, err = peer.New(peer.Config{
 		Self:         peer.Identity{Member: m.id, Boot: m.boot, Name: m.cfg.Name},
 		Boots:        m.boots(),

@@ -55,9 +55,13 @@ func (m *Member) publishAddr(ctx context.Context, r *replica.Replica) bool {
 	if self == nil || self.Addr == addr {
 		return true
 	}
+	if !r.Published().Serving || m.eraseForeignAddrs(ctx, r) != nil {
+		return false
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
 	defer cancel()
-	return r.Published().Serving && change(ctx, r, &op.TakeSeat{Name: m.cfg.Name, Addr: addr, ID: m.id}) == nil
+	return change(ctx, r, &op.TakeSeat{Name: m.cfg.Name, Addr: addr, ID: m.id}) == nil
 }
 
 // updatePeers adds the members of the state to the peers, and drops the removed ones. A peer that the state merely lacks
@@ -105,7 +109,7 @@ func (m *Member) configuredAddr(name string) string {
 // addrsOf returns the addresses of a peer from the configured list, its introduction and the state. Any of them may be
 // outdated or empty. The caller must hold m.mu.
 func (m *Member) addrsOf(id uint64) []string {
-	return []string{m.configuredAddr(m.peers[id].Name), m.told[id], cmp.Or(m.membership().ByID(id), &op.Member{}).Addr}
+	return []string{m.configuredAddr(m.peers[id].Name), m.told[id], m.recordedAddr(id)}
 }
 
 func (m *Member) addrs() peer.Addrs {
