@@ -57,7 +57,8 @@ func (n *Network) Founders(ctx context.Context, mine PeerInfo, list []Member, st
 	switch majority := len(list)/2 + 1; {
 	case len(taken) > 0:
 		waiting = fmt.Sprintf("these members belong to another cluster, or were restored too: %s. "+
-			"To use the backup on %s, stop them, and start them on empty directories: only one member may be restored. "+
+			"For a test copy, give it a list with other addresses. "+
+			"To use the backup on %s, stop them, move their files away, and start them on empty directories: only one member may be restored. "+
 			"To keep their data instead, empty the directory of %[2]s, and replace that member", strings.Join(taken, ", "), mine.Name)
 	case len(list)-len(missing) < majority:
 		waiting = fmt.Sprintf("%s. %d of %d members must run: start the others on empty directories", strings.Join(missing, "; "), majority, len(list))

@@ -89,12 +89,14 @@ var (
 	})
 	OlderCopy = define(Kind{
 		Name: "older-copy", Severity: Critical, Problem: "a member is refused because its data directory is an older copy or has lost data",
-		Repair: "stop NAME, start it on an empty directory, and replace it", Command: "coord members replace NAME",
+		Repair:  "only if the other voters have a leader without NAME, stop it, move its files away, start it on an empty directory, and replace it",
+		Command: "coord members replace NAME",
 	})
 	SeveralClusters = define(Kind{
 		Name: "several-clusters", Severity: Critical, Pooled: true, Error: true,
 		Problem: "the cluster list has members of another cluster, so clients get different data and locks from them",
-		Repair:  "choose the cluster whose data is to stay; stop the other members, start them on empty directories, and add each there",
+		Repair: "if the clusters are meant to be separate, correct the list; otherwise back up all, choose the one whose data is to stay, " +
+			"stop the other members, start them on empty directories, and add each there",
 		Command: "coord members add --help",
 	})
 	InvalidMessage = define(Kind{

@@ -64,7 +64,38 @@ func (r *Report) stepsToWriteAgain(members []string, endangered bool) (steps []S
 	if endangered {
 		return append(steps, NewStep("if the files are lost for good, restore the backup", "coord", "restore", "--help"))
 	}
+	if !r.canSpare(members[0]) {
+		return append(steps, keepDirectory(members[0]))
+	}
 	return append(steps, NewStep("if the files are lost for good, give "+members[0]+" an empty directory, and replace it", "coord", "members", "replace", members[0]))
+}
+
+// canSpare reports whether a majority works without this member, and without any other whose
+// directory is in doubt. Only then may a step empty its directory, or the steps of several findings
+// could add up to a majority.
+func (r *Report) canSpare(name string) bool {
+	others := r.names(func(m *Member) bool {
+		sound := !r.isOlderCopy(m) && !m.holdsWrite() && !m.Has(condition.NotServing, "")
+		return m.Name != name && m.Up && !m.Learner && sound
+	})
+	return r.Status != NoQuorum && len(others) >= r.Needed
+}
+
+func keepDirectory(name string) Step {
+	return NewStep("keep the directory of " + name + " as it is, because no majority is known to work without it")
+}
+
+// adviseOnOlderCopy withdraws the advice to replace a member if the cluster may need its data. If
+// that member serves, the fault is with the one that refuses it.
+func (r *Report) adviseOnOlderCopy(f *Finding, name string) {
+	m := r.member(name)
+	if serves := m != nil && m.Up && m.Ready; !serves && r.canSpare(name) {
+		return
+	}
+	f.Steps = []Step{
+		keepDirectory(name),
+		NewStep("if a copy of the directories runs anywhere, or has run, stop it, and see " + manual.Ref("docs/backup.md#a-copy-beside-the-original")),
+	}
 }
 
 // onlyBlockedAnswer reports whether the members that answer can't write, and the others could form a majority. A member takes no input

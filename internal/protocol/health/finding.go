@@ -188,6 +188,9 @@ func (r *Report) findingOf(group []reported) Finding {
 	// Repair ends with the command, for clients that have no field for it.
 	f.Steps = []Step{{strings.TrimSuffix(c.Repair, ": "+c.Command), strings.Fields(c.Command)}}
 	r.adviseOnFiles(&f, c.Subject)
+	if c.Kind == condition.OlderCopy.ID {
+		r.adviseOnOlderCopy(&f, c.Subject)
+	}
 	if c.Name == condition.NotServing.Name {
 		f.Steps = append(f.Steps, r.ReadLog(c.by))
 	}

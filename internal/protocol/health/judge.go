@@ -127,8 +127,9 @@ func byCluster(reports []*Report) (all [][]*Report) {
 	return all
 }
 
-// split describes endpoints of different clusters. If the largest cluster lacks a member that runs in another one, that is no mistake
-// in --endpoints: the member has created a cluster of its own, whose locks exclude nobody here.
+// split describes endpoints of different clusters. If the largest cluster lacks a member that runs
+// alone, that member has probably created a cluster of its own, whose locks exclude nobody here. A
+// member with peers is no such stray: production and a test cluster often have the same names.
 func (r *Report) split(all [][]*Report) Finding {
 	f := Finding{Check: "clusters", Kind: KindClusters, Severity: condition.Critical}
 	var parts, home []string
@@ -139,12 +140,12 @@ func (r *Report) split(all [][]*Report) Finding {
 			who = append(who, m.Name+" ("+m.Endpoint+")")
 			if i == 0 {
 				home = append(home, m.Endpoint)
-			} else if listed := all[0][0].member(m.Name); listed != nil && !listed.Up {
+			} else if listed := all[0][0].member(m.Name); listed != nil && !listed.Up && len(one.Members) == 1 {
 				f.Members = append(f.Members, m.Name)
 				f.Steps = append(f.Steps,
 					NewStep(m.Name+" is missing in "+r.Cluster+"; if clients have written to it, save their data",
 						"coord", "backup", m.Name+".backup", "--endpoints", m.Endpoint),
-					NewStep("stop "+m.Name+", and start it with the cluster list of the others, on its old directory or an empty one"),
+					NewStep("if "+m.Name+" belongs there, stop it, and start it with the cluster list of the others, on its old directory or an empty one"),
 					NewStep("if the directory is empty, let it join", "coord", "members", "replace", m.Name, "--endpoints", strings.Join(home, ",")))
 			}
 		}

@@ -189,3 +189,50 @@ func TestLostFilesOfMajorityAreCritical(t *testing.T) {
 		}
 	}
 }
+
+// A member that has met a copy of the others' directories refuses the real ones as older copies.
+func TestNoAdviceToEmptyNeededMember(t *testing.T) {
+	refuses := func(r *Report, names ...string) {
+		for _, name := range names {
+			r.Members[2].raise(condition.OlderCopy, name, "")
+		}
+	}
+	for name, c := range map[string]struct {
+		members int
+		fault   func(*Report)
+		empties bool
+	}{
+		"one of three":     {3, func(r *Report) { refuses(r, "n2"); r.Members[1].Up = false }, true},
+		"two of five":      {5, func(r *Report) { refuses(r, "n4", "n5"); r.Members[3].Up, r.Members[4].Up = false, false }, true},
+		"two of three":     {3, func(r *Report) { refuses(r, "n1", "n2") }, false},
+		"one that serves":  {3, func(r *Report) { refuses(r, "n1") }, false},
+		"without a leader": {3, func(r *Report) { refuses(r, "n2"); r.Members[1].Up, r.Unconfirmed = false, "no leader" }, false},
+		"one that can't write, beside one that is down": {3, func(r *Report) {
+			r.Members[1].raise(condition.DirectoryMoved, "", "read-only")
+			r.Members[2].Up, r.Unconfirmed = false, "no leader"
+		}, false},
+	} {
+		own := leaderOf(c.members)
+		c.fault(own)
+		found := fmt.Sprint(Judge([]*Report{own}, nil).Findings)
+		if empties := strings.Contains(found, "an empty directory"); empties != c.empties {
+			t.Errorf("%s: advice to empty a directory is %v, want %v: %s", name, empties, c.empties, found)
+		}
+	}
+}
+
+// Production and a test cluster have the same names. Those that the test cluster misses aren't strays.
+func TestNoAdviceToEmptyAnotherCluster(t *testing.T) {
+	test := leaderOf(3)
+	test.Members[1].Up, test.Members[2].Up = false, false
+	reports := []*Report{test}
+	for _, name := range []string{"n2", "n3"} {
+		production := leaderOf(3)
+		production.Cluster, production.Member = "c-2", name
+		reports = append(reports, production)
+	}
+
+	if r := Judge(reports, nil); strings.Contains(fmt.Sprint(r.Findings), "members replace") || !strings.Contains(r.Next, "--endpoints of only one") {
+		t.Errorf("next: %s; findings: %+v", r.Next, r.Findings)
+	}
+}

@@ -90,8 +90,8 @@ func (c *Core) contradicts(e *raftpb.Entry) bool {
 func (c *Core) checkCommit(commit uint64, m *raftpb.Message) error {
 	last := c.lastIndex()
 	if commit > last && m.GetTerm() >= c.term {
-		c.fail("this member has acknowledged entry %d, but its log ends at %d: its disk has lost entries. Delete its data directory "+
-			"and replace the member", commit, last)
+		c.fail("this member has acknowledged entry %d, but its log ends at %d: its disk has lost entries. If the other voters "+
+			"have a leader, move its files away and replace the member", commit, last)
 	}
 	return nil
 }
