@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -75,4 +76,24 @@ func TestInterruptedDownload(t *testing.T) {
 // A guessed subcommand is a file name, so the user must learn where the cluster's data is now.
 func TestBackupNamesItsFile(t *testing.T) {
 	runDrill(t, 1, nil, func(d *drill) { d.shows(d.shell("coord backup ls"), "saved …, in the file ls") })
+}
+
+// Two clusters that share a file name leave one of them without a backup.
+func TestBackupReplacesThatOfAnotherCluster(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		var other bytes.Buffer
+		if _, err := backup.Write(&other, fsm.New().View(), 0xabc, time.Unix(1, 0)); err != nil {
+			t.Fatal(err)
+		}
+		file := filepath.Join(t.TempDir(), "b")
+		if err := os.WriteFile(file, other.Bytes(), 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		d.shows(d.shell("coord restore "+file+" --data-dir "+filepath.Join(t.TempDir(), "data")), "the backup is from cluster c-0000000000000abc")
+		d.shows(d.shell("coord backup -q "+file), "WARNING: …had a backup of another cluster, c-0000000000000abc")
+		if again := d.shell("coord backup " + file); again.code != 0 || strings.Contains(again.err, "WARNING") {
+			t.Errorf("a backup over one of the same cluster printed %v, want no warning", again)
+		}
+	})
 }

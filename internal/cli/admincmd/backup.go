@@ -100,11 +100,18 @@ func saveBackup(a *command.Invocation, file string, write func(io.Writer) error)
 		}
 		return err
 	}
+
+	replaced := backup.ClusterOf(file)
 	info, err := backup.Save(file, write)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case a.Output == "json":
+	}
+	if replaced != "" && replaced != info.Cluster {
+		a.Warn("%s had a backup of another cluster, %s, and now has one of %s; give each cluster a file of its own",
+			command.Pasteable(file), replaced, info.Cluster)
+	}
+
+	if a.Output == "json" {
 		return a.Out.Encode(info)
 	}
 	a.Note("saved %s, in the file %s", backupSummary(info), command.Pasteable(file))

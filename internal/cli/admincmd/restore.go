@@ -59,6 +59,9 @@ if this machine's clock is right. See ` + manual.Ref("docs/backup.md") + `.`,
 				return backupError(c, "restore the backup", err)
 			}
 			fmt.Fprintf(io.Out, "restored %s\nzxids continue above %d\n", backupSummary(info), m.Floor())
+			if !info.Imported { // which has no cluster
+				fmt.Fprintf(io.Out, "the backup is from cluster %s; the restored cluster has a new id\n", info.Cluster)
+			}
 			if n := m.Counts().Sessions; n > 0 {
 				fmt.Fprintf(io.Out, "kept %s of ZooKeeper's clients: serve them with --zk-listen at ZooKeeper's addresses\n", phrase.Plural(int(n), "session"))
 			}

@@ -252,7 +252,7 @@ func importTarget(source zkmove.Source, text string) (string, error) {
 	if info, err := os.Stat(filepath.Dir(name)); name == "-" || err != nil || !info.IsDir() {
 		return "", fmt.Errorf("BACKUP is %s, but must be a file in an existing directory", name)
 	}
-	if info, err := os.Stat(name); err == nil && (!info.Mode().IsRegular() || (info.Size() > 0 && !backup.Begins(name))) {
+	if info, err := os.Stat(name); err == nil && (!info.Mode().IsRegular() || (info.Size() > 0 && backup.ClusterOf(name) == "")) {
 		return "", fmt.Errorf("%s exists, and isn't a backup that could be replaced: choose another name", name)
 	}
 	return name, nil

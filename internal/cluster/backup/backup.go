@@ -95,8 +95,10 @@ func describe(h storage.Header, size int64) (Info, error) {
 			return Info{}, fmt.Errorf("invalid header: %w", err)
 		}
 	}
-	return Info{fmt.Sprintf("c-%016x", h.ClusterID), op.Zxid(h.Zxid), fsm.Digest(h.Digest).String(), m.Time, m.Nodes, size, m.Imported, m.Open, m.Standby}, nil
+	return Info{clusterID(h), op.Zxid(h.Zxid), fsm.Digest(h.Digest).String(), m.Time, m.Nodes, size, m.Imported, m.Open, m.Standby}, nil
 }
+
+func clusterID(h storage.Header) string { return fmt.Sprintf("c-%016x", h.ClusterID) }
 
 // Check verifies the checksums of a backup, with constant memory. name is for errors.
 func Check(r io.Reader, name string) (Info, error) {

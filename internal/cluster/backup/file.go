@@ -50,15 +50,22 @@ func save(fsys vfs.FS, name string, write func(io.Writer) error) (Info, error) {
 	return info, fsys.SyncDir(dir)
 }
 
-// Begins reports whether a file begins like a backup.
-func Begins(name string) bool {
+// ClusterOf returns the cluster in the header of a backup, or "" if the file doesn't begin like one.
+func ClusterOf(name string) string {
+	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() { // a pipe would block
+		return ""
+	}
+
 	f, err := os.Open(name)
 	if err != nil {
-		return false
+		return ""
 	}
 	defer f.Close()
-	_, err = storage.NewCheckpointReader(f, name)
-	return err == nil
+	c, err := storage.NewCheckpointReader(f, name)
+	if err != nil {
+		return ""
+	}
+	return clusterID(c.Header())
 }
 
 func checkFile(name string) (Info, error) {
