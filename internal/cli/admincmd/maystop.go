@@ -32,7 +32,8 @@ func mayStop(g *command.Globals) *cobra.Command {
 		Short: "Wait until a member may stop",
 		Long: `Wait until the member at the endpoint may stop: a majority remains, the member can start again as far as it knows,
 and its files have all its data. If the stop may make the cluster unavailable, as with one or two voters, the answer
-says so. The command stops nothing.
+says so. The command stops nothing. The endpoint must be the member's own, because behind a load balancer or proxy,
+the permission may be that of another member.
 
 Once a member has permission, the other voters and changes of the members wait until it is back, or has gone on
 running for 5 minutes. So you can run the command on all machines at once.
