@@ -1752,6 +1752,9 @@ var Settings = class {
   }
   #tokenDue = 0;
   // 0 until a token is accepted, and infinite while it is
+  #outerToken = false;
+  #tlsProblem = "";
+  // the last one that was logged
   /** @param {import("./index.js").ClientOptions} options */
   constructor(options) {
     allow(options, "endpoints", "token", "tls", "timeoutMs", "sessionTtlMs", "graceMs", "onWarning");
@@ -1767,13 +1770,20 @@ var Settings = class {
     this.warn = (message) => void warn(onWarning, `coord: ${message}`);
     const token = options.token || process.env.COORD_TOKEN?.trim();
     this.tokenFile = token ? "" : pathIn("COORD_TOKEN_FILE");
-    this.authorization = token ? bearer(token, "the token") : this.#readToken();
     this.context = options.tls && (0, import_node_tls2.createSecureContext)(options.tls);
     this.tlsFiles = options.tls ? [] : tlsFiles();
     this.tlsTimes = "";
     const listed = String(options.endpoints ?? "") || process.env.COORD_ENDPOINTS;
+    const texts = listed?.match(/[^,\s]+/g) ?? ["127.0.0.1"];
+    const filled = options.tls ? [] : withOuterTls(this.tlsFiles);
+    if (areOuter(texts, options.tls || filled.some(Boolean) ? "https" : "http")) {
+      this.tlsFiles = filled;
+      this.#outerToken = !token && !this.tokenFile;
+      if (this.#outerToken) this.tokenFile = outerFile("TOKEN_FILE");
+    }
+    this.authorization = token ? bearer(token, "the token") : this.#readToken();
     const scheme = options.tls || this.tlsFiles.some(Boolean) ? "https" : "http";
-    this.endpoints = (listed?.match(/[^,\s]+/g) ?? ["127.0.0.1"]).map((e) => endpoint(e, scheme));
+    this.endpoints = texts.map((e) => endpoint(e, scheme));
     if (this.endpoints.some((e) => e.secure)) this.tls();
   }
   reloadToken() {
@@ -1797,7 +1807,7 @@ var Settings = class {
     return renews || now() < this.#tokenDue;
   }
   #readToken() {
-    if (!this.tokenFile) return "";
+    if (!this.tokenFile || this.#outerToken && !readable(this.tokenFile)) return "";
     const data = (0, import_node_fs.readFileSync)(this.tokenFile);
     const encoding = { 255: "utf-16le", 254: "utf-16be" }[data[0]];
     return bearer(new TextDecoder(encoding).decode(data), `the token in ${this.tokenFile}`);
@@ -1812,10 +1822,12 @@ var Settings = class {
         this.context = (0, import_node_tls2.createSecureContext)({ ca, cert, key: key ?? cert });
         this.tlsTimes = times;
       }
+      this.#tlsProblem = "";
     } catch (error) {
       const problem = `couldn't use ${files.join(", ")} for TLS: ${error}`;
       if (!this.context) throw new Error(problem, { cause: error });
-      this.warn(`${problem}; the previous files stay in use`);
+      if (problem !== this.#tlsProblem) this.warn(`${problem}; the previous files stay in use`);
+      this.#tlsProblem = problem;
     }
     return this.context;
   }
@@ -1850,6 +1862,43 @@ function tlsFiles() {
   return [ca, cert, key];
 }
 __name(tlsFiles, "tlsFiles");
+function readable(path) {
+  try {
+    if (!(0, import_node_fs.statSync)(path).isFile()) return false;
+    (0, import_node_fs.closeSync)((0, import_node_fs.openSync)(path, "r"));
+    return true;
+  } catch {
+    return false;
+  }
+}
+__name(readable, "readable");
+function outerFile(name) {
+  const path = process.env[`COORD_OUTER_${name}`] ?? "";
+  return readable(path) ? path : "";
+}
+__name(outerFile, "outerFile");
+function withOuterTls([ca, cert, key]) {
+  const outerKey = process.env.COORD_OUTER_CERT_KEY ?? "";
+  if (!cert && !key && (!outerKey || readable(outerKey))) {
+    cert = outerFile("CERT");
+    key = cert && outerKey;
+  }
+  return [ca || outerFile("CACERT"), cert, key];
+}
+__name(withOuterTls, "withOuterTls");
+function areOuter(texts, scheme) {
+  const normal = /* @__PURE__ */ __name((text, usualScheme = "") => {
+    try {
+      const { secure, host, port, prefix } = endpoint(text, usualScheme);
+      return [[secure, host.toLowerCase(), Number(port), prefix].join()];
+    } catch {
+      return [];
+    }
+  }, "normal");
+  const outer = (process.env.COORD_OUTER_ENDPOINTS ?? "").split(",").flatMap((e) => normal(e));
+  return texts.every((text) => outer.includes(normal(text, scheme)[0]));
+}
+__name(areOuter, "areOuter");
 function endpoint(text, usualScheme) {
   const whole = (text.includes("://") ? text : `${usualScheme}://${text}`).replace(/\/+$/, "");
   const [, scheme, name, ipv6, port = "7070", prefix] = ENDPOINT.exec(whole) ?? [];

@@ -1,5 +1,5 @@
 // Endpoints, credentials and TLS, from options or from the variables of the command.
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { closeSync, existsSync, openSync, readFileSync, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { createSecureContext } from "node:tls";
@@ -14,6 +14,8 @@ const TOKEN_GRACE = 10_000; // for which calls wait for a refused token to be re
 /** Files are read again when they are replaced, because a client outlives its credentials. */
 export class Settings {
   #tokenDue = 0; // 0 until a token is accepted, and infinite while it is
+  #outerToken = false;
+  #tlsProblem = ""; // the last one that was logged
 
   /** @param {import("./index.js").ClientOptions} options */
   constructor(options) {
@@ -31,15 +33,25 @@ export class Settings {
 
     const token = options.token || process.env.COORD_TOKEN?.trim();
     this.tokenFile = token ? "" : pathIn("COORD_TOKEN_FILE");
-    this.authorization = token ? bearer(token, "the token") : this.#readToken();
 
     this.context = options.tls && createSecureContext(options.tls);
     this.tlsFiles = options.tls ? [] : tlsFiles();
     this.tlsTimes = "";
 
     const listed = String(options.endpoints ?? "") || process.env.COORD_ENDPOINTS;
+    const texts = listed?.match(/[^,\s]+/g) ?? ["127.0.0.1"];
+
+    // The credentials of the command that runs this program go only to that command's cluster.
+    const filled = options.tls ? [] : withOuterTls(this.tlsFiles);
+    if (areOuter(texts, options.tls || filled.some(Boolean) ? "https" : "http")) {
+      this.tlsFiles = filled;
+      this.#outerToken = !token && !this.tokenFile;
+      if (this.#outerToken) this.tokenFile = outerFile("TOKEN_FILE");
+    }
+    this.authorization = token ? bearer(token, "the token") : this.#readToken();
+
     const scheme = options.tls || this.tlsFiles.some(Boolean) ? "https" : "http";
-    this.endpoints = (listed?.match(/[^,\s]+/g) ?? ["127.0.0.1"]).map((e) => endpoint(e, scheme));
+    this.endpoints = texts.map((e) => endpoint(e, scheme));
     if (this.endpoints.some((e) => e.secure)) this.tls();
   }
 
@@ -68,7 +80,8 @@ export class Settings {
   }
 
   #readToken() {
-    if (!this.tokenFile) return "";
+    // The outer file may be /proc/PID/fd/N, which ends with its command, and can then be a pipe.
+    if (!this.tokenFile || (this.#outerToken && !readable(this.tokenFile))) return "";
     const data = readFileSync(this.tokenFile);
     const encoding = { 0xff: "utf-16le", 0xfe: "utf-16be" }[data[0]];
     return bearer(new TextDecoder(encoding).decode(data), `the token in ${this.tokenFile}`);
@@ -84,10 +97,12 @@ export class Settings {
         this.context = createSecureContext({ ca, cert, key: key ?? cert });
         this.tlsTimes = times;
       }
+      this.#tlsProblem = "";
     } catch (error) {
       const problem = `couldn't use ${files.join(", ")} for TLS: ${error}`;
       if (!this.context) throw new Error(problem, { cause: error });
-      this.warn(`${problem}; the previous files stay in use`);
+      if (problem !== this.#tlsProblem) this.warn(`${problem}; the previous files stay in use`);
+      this.#tlsProblem = problem;
     }
     return this.context;
   }
@@ -127,6 +142,51 @@ function tlsFiles() {
     key ||= `${directory}/tls.key`;
   }
   return [ca, cert, key];
+}
+
+/** @param {string} path */
+function readable(path) {
+  try {
+    if (!statSync(path).isFile()) return false;
+    closeSync(openSync(path, "r"));
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * A job under su can't read the files of its command, and must work without them.
+ * @param {string} name
+ */
+function outerFile(name) {
+  const path = process.env[`COORD_OUTER_${name}`] ?? "";
+  return readable(path) ? path : "";
+}
+
+/** @param {string[]} files */
+function withOuterTls([ca, cert, key]) {
+  const outerKey = process.env.COORD_OUTER_CERT_KEY ?? "";
+  if (!cert && !key && (!outerKey || readable(outerKey))) {
+    cert = outerFile("CERT");
+    key = cert && outerKey;
+  }
+  return [ca || outerFile("CACERT"), cert, key];
+}
+
+/** @param {string[]} texts @param {string} scheme */
+function areOuter(texts, scheme) {
+  const normal = (/** @type {string} */ text, usualScheme = "") => {
+    try {
+      const { secure, host, port, prefix } = endpoint(text, usualScheme);
+      return [[secure, host.toLowerCase(), Number(port), prefix].join()];
+    } catch {
+      return []; // such as unix:PATH
+    }
+  };
+
+  const outer = (process.env.COORD_OUTER_ENDPOINTS ?? "").split(",").flatMap((e) => normal(e));
+  return texts.every((text) => outer.includes(normal(text, scheme)[0]));
 }
 
 /** @param {string} text @param {string} usualScheme */

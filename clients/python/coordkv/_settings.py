@@ -8,6 +8,7 @@ import re
 import ssl
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from urllib.parse import SplitResult, urlsplit
 
@@ -25,7 +26,6 @@ class Settings:
     ) -> None:
         token = token or os.getenv("COORD_TOKEN", "").strip()
         self._token_file = "" if token else _path_in("COORD_TOKEN_FILE")
-        self.authorization = _bearer(token, "the token") if token else self._read_token()
         self._token_due: float | None = None  # None until one is accepted, and infinite while it is
 
         if tls is not None and not isinstance(tls, ssl.SSLContext):
@@ -33,11 +33,23 @@ class Settings:
         self._tls = tls
         self._tls_files = [] if tls else _tls_files()
         self._tls_times: list[float] = []
+        self._tls_problem = ""  # the last one that was logged
 
         listed = endpoints or os.getenv("COORD_ENDPOINTS") or ""
         texts = re.findall(r"[^,\s]+", listed if isinstance(listed, str) else ",".join(listed))
+        texts = texts or ["127.0.0.1:7070"]
+
+        # The credentials of the command that runs this program go only to that command's cluster.
+        filled = [] if tls else _with_outer_tls(*self._tls_files)
+        self._outer_token = False
+        if _are_outer(texts, "https" if tls or any(filled) else "http"):
+            self._tls_files = filled
+            if not token and not self._token_file:
+                self._token_file, self._outer_token = _outer_file("TOKEN_FILE"), True
+        self.authorization = _bearer(token, "the token") if token else self._read_token()
+
         scheme = "https" if tls or any(self._tls_files) else "http"
-        self.endpoints = [_endpoint(text, scheme) for text in texts or ["127.0.0.1:7070"]]
+        self.endpoints = [_endpoint(text, scheme) for text in texts]
         if any(endpoint.scheme == "https" for endpoint in self.endpoints):
             self.tls()
 
@@ -64,7 +76,8 @@ class Settings:
         return renews or time.monotonic() < self._token_due
 
     def _read_token(self) -> str:
-        if not self._token_file:
+        # The outer file may be /proc/PID/fd/N, which ends with its command, and can then be a pipe.
+        if not self._token_file or (self._outer_token and not _readable(self._token_file)):
             return ""
         data = Path(self._token_file).read_bytes()
         encoding = "utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8"
@@ -79,11 +92,14 @@ class Settings:
                 if cert or key:
                     context.load_cert_chain(cert, key or None, password="")
                 self._tls, self._tls_times = context, times
+            self._tls_problem = ""
         except OSError as error:
             problem = f"couldn't use {', '.join(filter(None, self._tls_files))} for TLS: {error}"
             if not self._tls:
                 raise ValueError(problem) from None
-            log.warning("coord: %s; the previous files stay in use", problem)
+            if problem != self._tls_problem:
+                log.warning("coord: %s; the previous files stay in use", problem)
+            self._tls_problem = problem
         return self._tls
 
 
@@ -108,6 +124,39 @@ def _tls_files() -> list[str]:
         if not cert and os.path.exists(f"{directory}/tls.crt"):
             cert, key = f"{directory}/tls.crt", key or f"{directory}/tls.key"
     return [ca, cert, key]
+
+
+def _readable(path: str) -> bool:
+    with suppress(OSError):
+        if os.path.isfile(path):
+            open(path, "rb").close()
+            return True
+    return False
+
+
+def _outer_file(name: str) -> str:
+    """A job under su can't read the files of its command, and must work without them."""
+    path = os.getenv(f"COORD_OUTER_{name}", "")
+    return path if _readable(path) else ""
+
+
+def _with_outer_tls(ca: str, cert: str, key: str) -> list[str]:
+    outer_key = os.getenv("COORD_OUTER_CERT_KEY", "")
+    if not cert and not key and (not outer_key or _readable(outer_key)):
+        cert = _outer_file("CERT")
+        key = cert and outer_key
+    return [ca or _outer_file("CACERT"), cert, key]
+
+
+def _are_outer(texts: list[str], scheme: str) -> bool:
+    def normal(text: str, scheme: str) -> object:
+        with suppress(ValueError):  # such as unix:PATH
+            endpoint = _endpoint(text, scheme)
+            return endpoint.scheme, endpoint.hostname, endpoint.port, endpoint.path
+        return None
+
+    outer = {normal(text, "") for text in os.getenv("COORD_OUTER_ENDPOINTS", "").split(",")}
+    return {normal(text, scheme) for text in texts} <= outer - {None}
 
 
 def _endpoint(text: str, scheme: str) -> SplitResult:

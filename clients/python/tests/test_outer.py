@@ -1,0 +1,116 @@
+"""The settings that a client takes from the coord command that runs its program."""
+
+import os
+import ssl
+import tempfile
+import unittest
+from pathlib import Path
+from unittest import mock
+
+from coordkv._settings import Settings
+
+OUTER, OWN = ("coord-" + 43 * letter for letter in "ab")
+TLS = {"OUTER_CACERT": "ca", "OUTER_CERT": "cert", "OUTER_CERT_KEY": "key"}
+
+
+class OuterTest(unittest.TestCase):
+    def setUp(self):
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        self.dir = Path(directory.name)
+        for name in ["token", "ca", "cert", "key", "own"]:
+            (self.dir / name).write_text(OWN if name == "own" else OUTER)
+        os.mkfifo(self.dir / "pipe")
+
+        self.addCleanup(mock.patch.stopall)
+        self.create = mock.patch("ssl.create_default_context").start()
+        self.warn = mock.patch("coordkv._settings.log.warning").start()
+
+    def settings(self, endpoints, outer, token=None, tls=None, **files):
+        files = {"OUTER_TOKEN_FILE": "token", **files}
+        variables = {f"COORD_{key}": name and str(self.dir / name) for key, name in files.items()}
+        self.create.reset_mock()
+        with mock.patch.dict(os.environ, variables, clear=True, COORD_OUTER_ENDPOINTS=outer):
+            return Settings(endpoints, token, tls)
+
+    def loaded(self):
+        """Returns the names of the CA, the certificate and the key that are in use."""
+        ca = self.create.call_args and self.create.call_args.kwargs["cafile"]
+        chain = self.create.return_value.load_cert_chain.call_args
+        return " ".join(Path(file).name for file in [ca, *(chain.args if chain else [])] if file)
+
+    def test_token_goes_only_to_the_endpoints_of_the_command(self):
+        outer = "unix:/run/a,c,http://a:7070,http://B:80/coord,http://[::1]:1,http://127.0.0.1:7070"
+        for endpoints in ["a", "HTTP://A:7070/", "a,http://b:80/coord/", "[::1]:1", None]:
+            with self.subTest(endpoints):
+                self.assertEqual(self.settings(endpoints, outer).authorization, f"Bearer {OUTER}")
+        for endpoints in ["c", "a,c", "a:7071", "https://a", "b:80", "http://b:80/Coord", "a/x"]:
+            with self.subTest(endpoints):
+                self.assertEqual(self.settings(endpoints, outer).authorization, "")
+        self.assertEqual(self.settings(None, "").authorization, "")
+
+    def test_scheme_of_a_bare_endpoint(self):
+        for endpoints, files, scheme, applies in [
+            ("a", TLS, "https", True),
+            ("a", {"OUTER_CERT": "cert"}, "https", True),
+            ("a", {"CACERT": "own"}, "https", True),
+            ("a", {"OUTER_CACERT": "missing"}, "http", False),
+            ("a,b", TLS, "http", False),
+            ("b", {**TLS, "CACERT": "own"}, "https", False),
+        ]:
+            with self.subTest(endpoints, **files):
+                settings = self.settings(endpoints, "https://a:7070", **files)
+                got = settings.endpoints[0].scheme, bool(settings.authorization)
+                self.assertEqual(got, (scheme, applies))
+
+    def test_own_token_wins(self):
+        for own in [{"token": OWN}, {"TOKEN_FILE": "own"}]:
+            with self.subTest(**own):
+                settings = self.settings("a", "https://a", **TLS, **own)
+                self.assertEqual(settings.reload_token(), f"Bearer {OWN}")
+                self.assertEqual(self.loaded(), "ca cert key")
+
+    def test_tls_files_fill_gaps_if_they_can_be_read(self):
+        for files, want in [
+            ({}, "ca cert key"),
+            ({"CACERT": "own"}, "own cert key"),
+            ({"CERT": "own"}, "ca own"),
+            ({"CERT_KEY": "own"}, "ca own"),
+            ({"OUTER_CERT_KEY": ""}, "ca cert"),
+            ({"OUTER_CERT_KEY": "missing"}, "ca"),
+            ({"OUTER_CERT": "."}, "ca"),
+            ({"OUTER_CACERT": "missing"}, "cert key"),
+        ]:
+            with self.subTest(**files):
+                self.settings("a", "https://a", **{**TLS, **files})
+                self.assertEqual(self.loaded(), want)
+
+        self.settings("https://b", "https://a", **TLS)
+        self.assertEqual(self.loaded(), "")
+        self.warn.assert_not_called()
+
+    def test_tls_argument_leaves_only_the_token(self):
+        own = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        settings = self.settings("a", "https://a", tls=own, **TLS)
+        self.assertEqual((settings.tls(), settings.authorization), (own, f"Bearer {OUTER}"))
+
+    def test_unreadable_token_file_is_ignored(self):
+        for name in ["", "missing", ".", "pipe"]:
+            with self.subTest(name):
+                settings = self.settings("a", "http://a", OUTER_TOKEN_FILE=name)
+                settings.token_accepted()
+                self.assertEqual(settings.authorization, "")
+                self.assertFalse(settings.awaits_token(True))
+        self.warn.assert_not_called()
+
+    def test_files_are_read_again_and_may_vanish(self):
+        settings = self.settings("a", "https://a", **TLS)
+        (self.dir / "token").write_text(OWN)
+        self.assertEqual(settings.reload_token(), f"Bearer {OWN}")
+
+        context = settings.tls()
+        for name in ["token", "ca"]:
+            (self.dir / name).unlink()
+        for _ in range(3):
+            self.assertEqual((settings.reload_token(), settings.tls()), (f"Bearer {OWN}", context))
+        self.warn.assert_called_once()
