@@ -38,7 +38,7 @@ func libraryOnceOverdue(s *stage) {
 	c.do("once", s.name, aBlock, hourly).is(false)
 	since := s.read("once").Value.(dict)["run"].(dict)["since"]
 	s.awaitWarning(c.driver, fmt.Sprintf("skipping job %s: %s has been running it since %s, longer than its period; "+
-		"if it hangs, stop it with: coord rm /once/%[1]s/run\n", s.name, c.driver.processName(), since))
+		"if it hangs, `coord once ls` shows how to stop it\n", s.name, c.driver.processName(), since))
 	if log := c.driver.log.String(); strings.Count(log, "skipping") != 1 {
 		s.t.Errorf("the warnings are:\n%s\nwant none for the start within the period", log)
 	}

@@ -234,10 +234,6 @@ function milliseconds(duration2) {
   return parts.reduce((sum, [, number, unit]) => sum + Number(number) * units[unit], 0);
 }
 __name(milliseconds, "milliseconds");
-function shellWord(word) {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'"'"'`)}'`;
-}
-__name(shellWord, "shellWord");
 
 // src/grant.js
 var fences = /* @__PURE__ */ new WeakMap();
@@ -1431,7 +1427,7 @@ var Holder = class extends Scope {
     }
     if (result?.overdue) {
       const run = `${result.owner} has been running it since ${result.since}`;
-      const stop = `if it hangs, stop it with: coord rm ${shellWord(`/once/${result.once}/run`)}`;
+      const stop = "if it hangs, `coord once ls` shows how to stop it";
       this.warn(`skipping ${this.what}: ${run}, longer than its period; ${stop}`);
     }
     return null;

@@ -8,7 +8,7 @@ import { GrantLease } from "./grantlease.js";
 import { ENDED } from "./lease.js";
 import { Backoff, Requests, Scope } from "./scope.js";
 import { PATIENCE } from "./transport.js";
-import { shellWord, url } from "./values.js";
+import { url } from "./values.js";
 
 /** @import { CoordError } from "./errors.js" */
 /** @import { Request, Transport } from "./transport.js" */
@@ -163,7 +163,7 @@ export class Holder extends Scope {
     }
     if (result?.overdue) {
       const run = `${result.owner} has been running it since ${result.since}`;
-      const stop = `if it hangs, stop it with: coord rm ${shellWord(`/once/${result.once}/run`)}`;
+      const stop = "if it hangs, `coord once ls` shows how to stop it";
       this.warn(`skipping ${this.what}: ${run}, longer than its period; ${stop}`);
     }
     return null;

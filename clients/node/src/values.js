@@ -129,8 +129,3 @@ export function milliseconds(duration) {
   const parts = [...duration.matchAll(/([\d.]+)(ms|[hms])/g)];
   return parts.reduce((sum, [, number, unit]) => sum + Number(number) * units[unit], 0);
 }
-
-/** Quotes a word of a command for a POSIX shell, if it needs that. @param {string} word */
-export function shellWord(word) {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'"'"'`)}'`;
-}

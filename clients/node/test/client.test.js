@@ -152,13 +152,13 @@ test("a job that blocks the event loop finds its time limit in check", async (t)
   equal(job.mock.calls[0].error.message, "timeout: item 1 of queue a: not finished within 2s");
 });
 
-test("an overdue run is named in a command for a shell", async () => {
+test("an overdue run gets no advice that could stop a later run", async () => {
   const skipped = { once: "Bo's job", begun: false, state: "running", overdue: true };
   const warnings = [];
-  const onWarning = (text) => warnings.push(text.split("stop it with: ")[1]);
+  const onWarning = (text) => warnings.push(text.split("if it hangs, ")[1]);
   const { client } = fake((route) => (route.includes("once") ? skipped : null), { onWarning });
   equal(await client.once("Bo's job", nothing, { everyMs: 1 }), false);
-  deepEqual(warnings, [`coord rm '/once/Bo'"'"'s job/run'`]);
+  deepEqual(warnings, ["`coord once ls` shows how to stop it"]);
 });
 
 test("a grant that arrives during close is released unused", async () => {

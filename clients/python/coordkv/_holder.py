@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import shlex
 import time
 from dataclasses import replace
 from typing import Generic
@@ -19,7 +18,7 @@ from ._values import Json, url
 TAKEN = ("lock_held", "node_exists", "no_space", "quota_exceeded")
 OVERDUE = (
     "coord: skipping %s: %s has been running it since %s, longer than its period; "
-    "if it hangs, stop it with: coord rm %s"
+    "if it hangs, `coord once ls` shows how to stop it"
 )
 
 
@@ -126,8 +125,7 @@ class Holder(Scope, Generic[H]):
             if response["state"] == "running" and not all(old.released for old in self._earlier):
                 raise unreachable("the run may be that of a request whose response was lost")
             if response.get("overdue"):
-                stop = shlex.quote(f"/once/{response['once']}/run")
-                log.warning(OVERDUE, self.what, response["owner"], response["since"], stop)
+                log.warning(OVERDUE, self.what, response["owner"], response["since"])
             raise NotDue
 
         self._earlier.clear()

@@ -2,7 +2,6 @@ import itertools
 import json
 import os
 import pickle
-import shlex
 import signal
 import socket
 import tempfile
@@ -58,15 +57,15 @@ class SettingsTest(FakeCluster):
 
 
 class CallsTest(FakeCluster):
-    def test_overdue_run_is_named_in_a_command_for_a_shell(self):
+    def test_overdue_run_gets_no_advice_that_could_stop_a_later_run(self):
         skipped = {"once": "Bo's job", "begun": False, "state": "running", "overdue": True}
         skipped.update(owner="web-2:7", since="2027-01-01T03:00:00.000Z")
         self.patch(mock.patch("coordkv._grantlease.GrantLease.ask", return_value=skipped))
 
         with self.assertLogs("coordkv") as logs:
             self.assertFalse(self.client.once("Bo's job", print, every=1))
-        command = logs.output[0].partition("stop it with: ")[2]
-        self.assertEqual(shlex.split(command), ["coord", "rm", "/once/Bo's job/run"])
+        advice = logs.output[0].partition("if it hangs, ")[2]
+        self.assertEqual(advice, "`coord once ls` shows how to stop it")
 
     def test_paths_and_names_are_escaped(self):
         self.client.get("/a b/ü?#%")
