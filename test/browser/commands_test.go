@@ -68,7 +68,7 @@ var exampleCalls = map[string][]string{
 func testCommandLines(t *testing.T, bin string) {
 	server := httptest.NewServer(console.Page())
 	defer server.Close()
-	address := host(server.URL)
+	address := server.URL
 	p := open(t, server.URL+console.PagePath)
 	eval[bool](p, "import('./cli.js').then(cli => !!(window.coord = cli.coord))")
 
@@ -88,15 +88,12 @@ func testCommandLines(t *testing.T, bin string) {
 		}
 	}
 
-	for _, line := range slices.Clone(lines) {
-		if n := strings.Count(line, "--endpoints"); n != 1 && !strings.HasSuffix(line, "--help") {
-			t.Errorf("%s: has --endpoints %d times, want once", line, n)
-		}
-		// A console at the default address leaves the flag out.
-		lines = append(lines, strings.Replace(line, " --endpoints "+address, "", 1))
-	}
 	slices.Sort(lines)
 	for _, line := range slices.Compact(lines) {
+		named := strings.Count(line, "--endpoints") == 1 && strings.Contains(line, "--endpoints "+address)
+		if !named && !strings.HasSuffix(line, "--help") {
+			t.Errorf("%s: want --endpoints once, with %s", line, address)
+		}
 		if err := tryLine(t, bin, line, address); err != nil {
 			t.Errorf("%s: %v", line, err)
 		}
@@ -106,6 +103,70 @@ func testCommandLines(t *testing.T, bin string) {
 		if tryLine(t, bin, "coord "+wrong, address) == nil {
 			t.Errorf("coord %s counts as accepted", wrong)
 		}
+	}
+}
+
+// TestLineAtEachAddress: localhost:7070 may be a port-forward, and the context another cluster.
+func TestLineAtEachAddress(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(console.Page())
+	defer server.Close()
+	p := open(t, server.URL+console.PagePath)
+
+	// The file gets each address as a parameter, so that nothing has to listen there.
+	source := strings.ReplaceAll(labFile(t, "../../internal/front/console/ui/cli.js"), "\nexport ", "\n")
+	for address, want := range map[string]string{
+		"http://localhost:7070/ui/":         "http://localhost:7070",
+		"http://127.0.0.1:7070/ui/":         "http://127.0.0.1:7070",
+		"http://[::1]/ui/":                  "'http://[::1]:80'",
+		"https://a.example/tools/coord/ui/": "https://a.example:443/tools/coord",
+	} {
+		got := eval[string](p, "(location => {"+source+"; return coord.status()})(new URL("+quote(address)+"))")
+		want = "coord status --endpoints " + want
+		if got != want {
+			t.Errorf("the console at %s offers %q, want %q", address, got, want)
+		}
+	}
+}
+
+// TestQuoting: each shell reads a quoted word as it was.
+func TestQuoting(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(console.Page())
+	defer server.Close()
+	p := open(t, server.URL+console.PagePath)
+
+	words := []string{"", "%self", "=ls", "a\r\nb", "\r\r", `\\`, `\'`, `'\`, `\r`, "$(id)", "{a,b}", "ä\u00a0€"}
+	for c := rune(1); c < 128; c++ {
+		words = append(words, string(c), string(c)+"a", "a"+string(c), "a"+string(c)+"b")
+	}
+	list, _ := json.Marshal(words)
+	line := eval[string](p, "import('./cli.js').then(cli => "+string(list)+".map(cli.quote).join(' '))")
+	if strings.Contains(line, "\r") {
+		t.Error("the line has a carriage return, which a terminal would change")
+	}
+
+	for _, shell := range []string{"sh", "bash", "zsh", "fish"} {
+		t.Run(shell, func(t *testing.T) {
+			if _, err := exec.LookPath(shell); err != nil {
+				t.Skipf("the test needs %s, which .ci/browser installs", shell)
+			}
+
+			cmd := exec.CommandContext(t.Context(), shell, "-c", `printf '%s\000' `+line)
+			cmd.Dir = t.TempDir()
+			cmd.Env = []string{"HOME=" + cmd.Dir, "PATH=" + os.Getenv("PATH"), "LC_ALL=C.UTF-8"}
+			out, err := cmd.Output()
+			got := strings.Split(strings.TrimSuffix(string(out), "\x00"), "\x00")
+			if err != nil || len(got) != len(words) {
+				t.Fatalf("printf has got %d words (%v), want %d", len(got), err, len(words))
+			}
+
+			for i, want := range words {
+				if got[i] != want {
+					t.Errorf("printf has got %q, want %q", got[i], want)
+				}
+			}
+		})
 	}
 }
 
@@ -125,7 +186,7 @@ func tryLine(t *testing.T, bin, line, address string) error {
 		}
 	}
 
-	cmd := exec.CommandContext(ctx, "sh", "-c", "exec "+strings.ReplaceAll(line, address, host(stub.URL)))
+	cmd := exec.CommandContext(ctx, "sh", "-c", "exec "+strings.ReplaceAll(line, address, stub.URL))
 	cmd.Dir = dir
 	cmd.Env = []string{"HOME=" + dir, "PATH=" + bin + ":" + os.Getenv("PATH"), "COORD_ENDPOINTS=" + stub.URL}
 	out, err := cmd.CombinedOutput()
