@@ -76,7 +76,8 @@ var (
 		Method: "POST", Path: "/v1/queues/{id}/items/{item}/set-aside", ID: "setItemAside", Headers: WritingOnce,
 		Summary: "Move an item to the failed items, even if a consumer has it",
 		Detail: "This is force, like breaking a lock: the consumer is told to stop and can't acknowledge the item, but may continue " +
-			"for a moment. If the queue has too many failed items, the error is `quota_exceeded`.",
+			"for a moment. If the delivery with `token` has ended and the item is still in the queue, the error is `not_holder`. " +
+			"If the queue has too many failed items, the error is `quota_exceeded`.",
 		Answer: "The item is among the failed items, with its data.",
 	})
 	ListFailedItems = newRoute[PageNamed, FailedItems](Info{
@@ -160,6 +161,7 @@ type FailedName struct {
 type Aside struct {
 	FailedName
 	Actor
+	Token op.Zxid `json:"token" doc:"only if a consumer still has the item by the delivery with this token"`
 }
 
 // Queue is the state of a queue.

@@ -3,12 +3,15 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/protocol/support"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -108,13 +111,14 @@ func TestHungItem(t *testing.T) {
 		time.Sleep(time.Hour + time.Minute)
 		d.shows(d.shell("coord queues ls"), "TAKEN FOR WAITING SINCE\nshop-mail 2 1 1h1m0s 2000-01-01T00:00:")
 		d.shows(d.shell("coord queues ls -o json"), `"details":[{"queue":"shop-mail","length":2…"oldest":"2000-…"queues":["shop-mail"]`)
+		fail := fmt.Sprintf("coord queues fail --token %d shop-mail %s", got.Token, got.ID)
 		d.shows(d.shell("coord queues show shop-mail"), `
 TAKEN BY TAKEN FOR ITEM
 night job 1h1m0s "damaged"
-if its job hangs: coord queues fail shop-mail 99-0000000000`)
-		d.shows(d.shell("coord queues cancel shop-mail "+got.ID), "if its job hangs: coord queues fail shop-mail 99-0000000000")
+if its job hangs: `+fail)
+		d.shows(d.shell("coord queues cancel shop-mail "+got.ID), "if its job hangs: "+fail)
 
-		d.shows(d.shell("coord queues fail shop-mail "+got.ID), "99-0000000000 is among the failed items; night job was told to stop")
+		d.shows(d.shell(fail), "99-0000000000 is among the failed items; night job was told to stop")
 		d.shows(d.shell("coord queues failed shop-mail"), `99-0000000000 0 2000-… 1 2000-…taken from night job by …"damaged"`)
 
 		// The old worker can't end the item, also after it is back in the queue.
@@ -125,6 +129,59 @@ if its job hangs: coord queues fail shop-mail 99-0000000000`)
 		}
 		d.shows(d.shell("coord queues pop shop-mail --try"), "damaged")
 	})
+}
+
+// TestFailEndedDelivery: a command with a token leaves the item alone in each later state.
+func TestFailEndedDelivery(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		receive := func() (got spec.Received) {
+			d.check(json.Unmarshal(d.expect(http.StatusCreated, "POST", "/v1/queues/jobs/receive?ttl=1m"), &got))
+			return got
+		}
+		fail := func(got spec.Received) string {
+			return fmt.Sprintf("coord queues fail jobs %s --token %d", got.ID, got.Token)
+		}
+		refused := func(state string, got spec.Received) {
+			r := d.shell(fail(got))
+			d.shows(r, "not_holder: …that delivery has ended\ncoord queues show jobs")
+			if r.code != 4 {
+				d.Errorf("the item is %s: got exit code %d, want 4", state, r.code)
+			}
+			d.lacks("coord queues failed jobs", got.ID)
+		}
+
+		d.must("coord queues limits jobs --retry-delay 5m")
+		d.must("coord queues push jobs x")
+		first := receive()
+		time.Sleep(2 * time.Minute)
+		refused("delayed after the loss of its worker", first)
+		time.Sleep(10 * time.Minute)
+		refused("waiting", first)
+		second := receive()
+		refused("taken again", first)
+
+		d.shows(d.shell(fail(second)+" 99-0000000001"), "give only one item")
+		d.shows(d.shell(fail(second)), "was told to stop")
+		d.shows(d.shell(fail(second)), "is among the failed items, where you can retry or drop it")
+	})
+}
+
+// TestFailWithTokenAtOlderMember has the response of members of release 0.10.
+func TestFailWithTokenAtOlderMember(t *testing.T) {
+	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set(support.VersionHeader, "10")
+		w.Header().Set("Content-Type", "application/problem+json")
+		w.WriteHeader(http.StatusBadRequest)
+		io.WriteString(w, `{"status":400,"code":"unknown_field","outcome":"refused"}`)
+	}))
+	defer old.Close()
+
+	got := execute(t.Context(), "", words("queues fail jobs 99-0000000000 --token 5 -e "+old.URL)...)
+	for _, want := range []string{"can't check --token", "upgrade the members"} {
+		if got.code == 0 || !strings.Contains(got.err, want) {
+			t.Errorf("queues fail --token: got %s, want a failure with %q", got.show(), want)
+		}
+	}
 }
 
 // TestHiddenItemsHaveNoAge: a caller that may not read the items learns nothing about them.

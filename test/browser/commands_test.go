@@ -47,7 +47,7 @@ var exampleCalls = map[string][]string{
 	"showQueue":     {`'a'`},
 	"pushItem":      {`'a', "it's"`},
 	"cancelItem":    {`'a', '7'`},
-	"failItem":      {`'a', '7'`},
+	"failItem":      {`'a', '7', '9'`},
 	"failedItems":   {`'a'`},
 	"queueLimits":   {`'a'`},
 	"retryAll":      {`'-a'`},

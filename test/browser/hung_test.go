@@ -100,7 +100,8 @@ func TestHungWork(t *testing.T) {
 
 	m.failItem("shop-mail", `{"order":1}`)
 	hung := field(m.do("POST", "/queues/shop-mail/items", `{"order":2,"to":"ann@example.com"}`), "id")
-	m.do("POST", "/queues/shop-mail/receive", "", m.session("web-2:20343")...)
+	worker := m.session("web-2:20343")
+	delivery := field(m.do("POST", "/queues/shop-mail/receive", "", worker...), "token")
 	m.do("POST", "/queues/shop-mail/items", `{"order":3}`)
 	m.do("POST", "/once/shop-backup?every=1ms&owner=web-2:30739", "", m.session("web-2:30739")...)
 	m.runJob("shop-invoices", "exit code 1")
@@ -114,7 +115,7 @@ func TestHungWork(t *testing.T) {
 		"shop-backup is overdue":                            "coord rm --if-match",
 		"shop-invoices failed 3 h 1":                        "coord get /once/shop-invoices/last",
 		"shop-report can’t start":                           "coord rm /once/shop-report/last",
-		"shop-mail has an item that was taken 3 h":          "coord queues fail shop-mail " + hung,
+		"shop-mail has an item that was taken 3 h":          "coord queues fail --token " + delivery + " shop-mail " + hung,
 		"shop-mail has 1 failed item":                       "coord queues failed shop-mail",
 		"shop-mail has 1 waiting item; the oldest was push": "coord queues show shop-mail",
 	} {
@@ -130,6 +131,16 @@ func TestHungWork(t *testing.T) {
 	p.inspectBoth("hung-queue")
 	p.click("button", "Fail…")
 	p.inspectBoth("hung-fail")
+
+	// A confirmation doesn't apply to a delivery that began after the dialog.
+	m.do("POST", "/queues/shop-mail/items/"+hung+"/release?token="+delivery, "", worker...)
+	m.do("POST", "/queues/shop-mail/receive", "", m.session("web-3:78")...)
+	p.see("[aria-label=Taken] li", "web-3:78")
+	p.click("button", "Fail the item")
+	p.see("dialog .finding", "That worker no longer has the item")
+	p.confirm("Cancel")
+
+	p.click("button", "Fail…")
 	p.confirm("Fail the item")
 	p.see("[aria-label=Failed]", "ann@example.com")
 	p.gone("[aria-label=Taken]", "")

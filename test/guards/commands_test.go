@@ -26,6 +26,7 @@ var commands = map[string][]sample{
 	"config rm":       {{"x a", configuration}},
 	"config rollback": {{"x 1", configuration}},
 	"queues push":     {{"x new", nothing}},
+	"queues fail":     {{"x 99-0000000000", received}},
 
 	"locks acquire":    {{"x", nothing}},
 	"locks release":    {{"+x", locked}},

@@ -57,7 +57,7 @@ var routes = map[*spec.Info]sample{
 	spec.DeleteQueue.Info:      {"DELETE /queues/x", item},
 	spec.PushItem.Info:         {"POST /queues/x/items new", nothing},
 	spec.ReceiveItem.Info:      {"POST /queues/x/receive", item},
-	spec.SetItemAside.Info:     {"POST /queues/x/items/$id/set-aside", item},
+	spec.SetItemAside.Info:     {"POST /queues/x/items/$id/set-aside", received},
 	spec.CancelItem.Info:       {"POST /queues/x/items/$id/cancel", item},
 	spec.AckItem.Info:          {"+DELETE /queues/x/items/$id?token=$token", received},
 	spec.ReturnItem.Info:       {"+POST /queues/x/items/$id/return?token=$token", received},

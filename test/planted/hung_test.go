@@ -10,6 +10,9 @@ var hungBugs = []bug{
 	{"failed-item-loses-data", "an item that an operator fails loses its data", []edit{
 		{"internal/recipe/queue/remove.go", `Path: q.aside(to), Data: r.item.Data}`, `Path: q.aside(to)}`},
 	}, "internal/cli"},
+	{"fail-ignores-token", "a command for an earlier delivery takes an item from its next worker", []edit{
+		{"internal/recipe/queue/remove.go", `token != 0 && token != r.claim`, `token != 0 && r.claim == 0`},
+	}, "internal/cli"},
 	{"failed-item-keeps-claim", "the worker of an item that an operator has failed can still renew it", []edit{
 		{"internal/recipe/queue/remove.go", `[]string{q.claim(id), q.item(id), q.count(id)}`, `[]string{q.item(id), q.count(id)}`},
 	}, "internal/cli"},

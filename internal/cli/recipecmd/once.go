@@ -40,8 +40,8 @@ If the machine that runs the program dies or is cut off, the next coord once run
 --at-most-once doesn't in this period, so give that flag on all machines.
 
 coord once ls, without a program, lists the jobs with their present and last runs. A job that hangs makes all later
-starts skip. Once its run has outlasted its period, they print a warning, also with -q. coord rm /once/NAME/run stops
-the run.
+starts skip. Once its run has outlasted its period, they print a warning, also with -q. It has the command that stops
+this run. coord rm /once/NAME/run stops whichever run there is.
 
 With curl, use /v1/once. ` + manual.Ref("docs/cron.md") + ` has an example.
 ` + fmt.Sprintf(command.WrapperEnv, "the run") + `

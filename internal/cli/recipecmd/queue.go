@@ -126,7 +126,7 @@ func printQueues(ctx context.Context, a *command.Invocation, p spec.Page) error 
 const takenLong = time.Hour
 
 func printItems(ctx context.Context, a *command.Invocation, name string, p spec.Page) error {
-	oldest, since := "", time.Now().Add(-takenLong)
+	oldest, since := spec.QueueItem{}, time.Now().Add(-takenLong)
 	head := [][]string{{"ID", "PRIORITY", "PUSHED", "ATTEMPTS", "TAKEN BY", "TAKEN FOR", "DUE", "LAST FAILURE", "ITEM"}}
 	err := a.Listing("items", p, head, func(p spec.Page) ([]byte, string, [][]string, error) {
 		l, answer, err := command.Ask(ctx, a, spec.ListItems, &spec.PageNamed{Named: spec.Named{Name: name}, Page: p}, a.ReadHeader())
@@ -143,7 +143,7 @@ func printItems(ctx context.Context, a *command.Invocation, name string, p spec.
 			if x.Since != nil {
 				taken = ageCell(*x.Since)
 				if x.Since.Std().Before(since) {
-					oldest, since = x.ID, x.Since.Std()
+					oldest, since = x, x.Since.Std()
 				}
 			}
 			rows = append(rows, []string{
@@ -155,8 +155,9 @@ func printItems(ctx context.Context, a *command.Invocation, name string, p spec.
 	})
 
 	// In a long queue, that row has scrolled away.
-	if err == nil && oldest != "" && a.Output == "table" {
-		noteBelow(a, "item %s has been taken for %s; if its job hangs: %s", oldest, age(time.Since(since)), a.Advise("queues fail", name, oldest))
+	if err == nil && oldest.ID != "" && a.Output == "table" {
+		fail := a.AdviseLine(failDelivery(name, oldest.ID, oldest.Token))
+		noteBelow(a, "item %s has been taken for %s; if its job hangs: %s", oldest.ID, age(time.Since(since)), fail)
 	}
 	return err
 }

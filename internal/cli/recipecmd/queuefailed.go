@@ -12,6 +12,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/op"
 )
@@ -87,7 +88,8 @@ func aQueueAndItems(c *cobra.Command, args []string) error {
 }
 
 func failItems(g *command.Globals) *cobra.Command {
-	return g.WithFlags(&cobra.Command{
+	in := &spec.Aside{}
+	c := g.WithFlags(&cobra.Command{
 		Use:   "fail NAME ID...",
 		Short: "Move items to the failed items, and stop their jobs",
 		Long: `Move items to the failed items, whether they are taken, waiting or delayed. Use it for a job that hangs. The
@@ -97,12 +99,19 @@ This is force, like breaking a lock. The consumer that has the item is told to s
 queues pop then ends its program, but a function in Go, Python or Node.js runs until it notices. So make sure that
 the old job has ended before you retry the item.
 
-Exit code 3: there is no such item.`,
-		Example: "  coord queues fail jobs 99-0000000017",
-		Args:    aQueueAndItems,
+Without --token, or with the token 0, the command also takes the item from a later consumer. coord queues show -o json
+prints the token of each delivery.
+
+Exit code 3: there is no such item. Exit code 4: the delivery with that token has ended.`,
+		Example: "  coord queues fail jobs 99-0000000017\n  coord queues fail jobs 99-0000000017 --token 41",
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) > 2 && c.Flags().Changed("token") {
+				return command.UsageError(c, errors.New("--token belongs to one delivery, so give only one item"))
+			}
+			return aQueueAndItems(c, args)
+		},
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
-			in := &spec.Aside{Actor: spec.Actor{By: author(a)}}
-			in.Name = args[0]
+			in.Name, in.By = args[0], author(a)
 			for _, id := range args[1:] {
 				in.Item = id
 				x, answer, err := command.AskToDelete(ctx, a, spec.SetItemAside, in, command.WriteOptions{})
@@ -119,14 +128,42 @@ Exit code 3: there is no such item.`,
 			return nil
 		}),
 	})
+	c.Flags().Uint64Var((*uint64)(&in.Token), "token", 0, "only if a consumer still has the item by the delivery with this token")
+	return c
+}
+
+// failDelivery returns a command that is harmless once this delivery has ended.
+func failDelivery(name, id string, token op.Zxid) string {
+	return command.Proposal(fmt.Sprintf("queues fail --token %d", token), name, id)
+}
+
+// adviseOnTaken returns the next step for an item that a consumer has.
+func adviseOnTaken(ctx context.Context, a *command.Invocation, name, id string) string {
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+
+	claim, err := a.Client.Exists(ctx, op.Join(op.Join(queue.Dir, name)+queuenode.Claims, id))
+	if err != nil || claim == nil || claim.Kind != op.Ephemeral {
+		return command.Proposal("queues show", name)
+	}
+	return "if its job hangs: " + failDelivery(name, id, claim.Czxid)
 }
 
 func notFailed(err error, in *spec.Aside) error {
+	tooOld := in.Token != 0 && isAny(err, op.UnknownField) // from members of release 0.10
+	if tooOld {
+		err = op.Errorf(op.Unsupported, "the member's release can't check --token, so nothing was changed")
+	}
+
 	failure := command.Failed(err, "fail item %s of queue %q", in.Item, in.Name)
-	if isAny(err, op.QuotaExceeded) {
+	switch {
+	case tooOld:
+		next := "upgrade the members, or check who has the item and leave out --token: "
+		return withNextStep(failure, next+command.Proposal("queues show", in.Name), op.Unsupported)
+	case isAny(err, op.QuotaExceeded):
 		return withNextStep(failure, command.Proposal("queues failed", in.Name), op.QuotaExceeded)
 	}
-	return withNextStep(failure, command.Proposal("queues show", in.Name), op.NoNode)
+	return withNextStep(failure, command.Proposal("queues show", in.Name), op.NoNode, op.NotHolder)
 }
 
 // settleEach sends a request for each item, until one fails. lister is the command that shows such items.
@@ -153,7 +190,7 @@ func settleEach(
 		if err != nil {
 			failure := withNextStep(command.Failed(err, "%s item %s of queue %q", what, id, name), command.Proposal(lister, name), op.NoNode, op.PreconditionFailed)
 			if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.PreconditionFailed && e.Path != "" { // a consumer has the item
-				return withNextStep(failure, "if its job hangs: "+command.Proposal("queues fail", name, id), e.Code)
+				return withNextStep(failure, adviseOnTaken(ctx, a, name, id), e.Code)
 			}
 			return failure
 		}

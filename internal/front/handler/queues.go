@@ -206,7 +206,7 @@ func cancelItem(ctx context.Context, _ Request, q *queue.Queue, in *spec.FailedN
 }
 
 func setItemAside(ctx context.Context, x Request, q *queue.Queue, in *spec.Aside) (*spec.ItemAside, error) {
-	id, session, err := q.ForceAside(ctx, in.Item, func(consumer op.SessionID) string {
+	id, session, err := q.ForceAside(ctx, in.Item, in.Token, func(consumer op.SessionID) string {
 		if consumer == 0 {
 			return "set aside by " + in.By
 		}

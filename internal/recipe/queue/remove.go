@@ -32,9 +32,9 @@ func (q *Queue) Cancel(ctx context.Context, id string) error {
 // item, and the consumer's session or 0. reason gets that session too.
 //
 // The error is no_node if there is no such item, or quota_exceeded if there are too many failed
-// items.
+// items. Unless token is 0, the item must still have that claim, or the error is not_holder.
 func (q *Queue) ForceAside(
-	ctx context.Context, id string, reason func(consumer op.SessionID) string,
+	ctx context.Context, id string, token op.Zxid, reason func(consumer op.SessionID) string,
 ) (failedID string, consumer op.SessionID, err error) {
 	// All of it is one transaction, whose results have the response: see package attempt.
 	res, err := attempt.Do(recipe.Finishing(ctx), q.conn, func() ([]op.Op, error) {
@@ -42,6 +42,11 @@ func (q *Queue) ForceAside(
 		if err != nil {
 			return nil, err
 		}
+		if token != 0 && token != r.claim { // r.ops fail if the claim changes after this check
+			detail := fmt.Sprintf("item %s isn't taken with token %d: that delivery has ended", id, token)
+			return nil, attempt.Refuse(&op.Error{Code: op.NotHolder, Outcome: op.Decided, Path: q.item(id), Detail: detail})
+		}
+
 		add, err := q.planFailed(ctx, id, r, shorten(reason(r.consumer)))
 		return append(append([]op.Op{&op.Exists{Path: q.claim(id)}}, r.ops...), add...), err
 	})
@@ -65,6 +70,7 @@ type removal struct {
 	item     *op.Result
 	attempts int64
 	consumer op.SessionID // 0 if there is none
+	claim    op.Zxid      // of that consumer
 }
 
 // planRemoval returns a Refusal if there is no such item.
@@ -95,7 +101,7 @@ func (q *Queue) planRemoval(ctx context.Context, id string) (r removal, err erro
 
 		r.ops = append(r.ops, &op.Delete{Path: path, If: op.Cond{Version: op.AnyVersion, Mzxid: res.Stat.Mzxid}, Recursive: true})
 		if res.Stat.Kind == op.Ephemeral {
-			r.consumer = res.Stat.EphemeralOwner
+			r.consumer, r.claim = res.Stat.EphemeralOwner, res.Stat.Czxid
 		}
 		if path == q.count(id) {
 			r.attempts = attemptsOf(res.Stat)

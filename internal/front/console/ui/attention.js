@@ -39,7 +39,7 @@ const kinds = {
 
   taken: c => [
     c.count === 1 ? html`has an item that was taken ${age(c)} ago` : html`has ${count(c.count)} items that were taken up to ${age(c)} ago`,
-    `If its worker hangs, fail the ${c.count === 1 ? 'item' : 'oldest'}`, coord.failItem(c.name, c.detail),
+    `If its worker hangs, fail the ${c.count === 1 ? 'item' : 'oldest'}`, coord.failItem(c.name, c.detail, c.token),
   ],
   backlog: c => [html`has ${plural(c.count, 'waiting item')}; the oldest was pushed ${age(c)} ago`, 'See whether a worker takes items', coord.showQueue(c.name)],
   failed: c => [`has ${plural(c.count, 'failed item')}`, 'Show why', coord.failedItems(c.name)],

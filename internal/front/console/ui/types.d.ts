@@ -64,7 +64,7 @@ type Status = {
 }
 type Sample = { uptime: number; applied: number; pending: number; sessions: number; leases: number; memory_used: number }
 type Account = { name: string; rate: number; limits: Record<string, { text: string; near: boolean }> }
-type Concern = { name: string; kind: string; count?: number; since?: string; detail?: string }
+type Concern = { name: string; kind: string; count?: number; since?: string; detail?: string; token?: string }
 type Concerns = { rows: Concern[]; more: number; total: number; partial: boolean }
 type Attention = Record<string, Concerns>
 
@@ -157,7 +157,7 @@ type Queue = {
 }
 type FailedItem = { id: string; data: string; priority: number; pushed: string; attempts?: number; reason?: string }
 /** taken and due are in Unix milliseconds, or 0. */
-type Item = FailedItem & { taken?: number; session?: string; consumer?: string; due?: number }
+type Item = FailedItem & { taken?: number; token?: string; session?: string; consumer?: string; due?: number }
 type JobRecord = { owner: string; token: string; status: string; failed: boolean; began: string; ended: string }
 type Job = { once: string; state: string; run?: Party & { overdue?: boolean }; last?: JobRecord; concerns?: Concern[] }
 type Version = { app: string; version: number; author: string; comment: string; rolled_back_to?: number; time?: string }

@@ -24,6 +24,7 @@ type concern struct {
 	Count  int64   `json:"count,omitempty"`
 	Since  op.Time `json:"since,omitzero"`
 	Detail string  `json:"detail,omitempty"` // the id of an item, or the token or status of a run
+	Token  op.Zxid `json:"token,omitempty"`  // of that item's delivery
 }
 
 const (
@@ -138,7 +139,7 @@ func stuckQueues(ctx context.Context, x handler.Request) (all []concern, complet
 		}
 
 		if q.hung > 0 {
-			all = append(all, concern{name, "taken", q.hung, q.ReceivedSince, q.taken[0].ID})
+			all = append(all, concern{name, "taken", q.hung, q.ReceivedSince, q.taken[0].ID, q.taken[0].Claim})
 		}
 		if q.Failed > 0 {
 			all = append(all, concern{Name: name, Kind: "failed", Count: q.Failed})

@@ -85,6 +85,7 @@ func queueItems(ctx context.Context, x handler.Request, q *Query) (any, error) {
 		return map[string]any{
 			"id": i.ID, "data": preview(i.Data), "priority": i.Priority, "pushed": i.Pushed, "attempts": i.Attempts, "due": int64(i.Due),
 			"reason": i.Reason, "taken": int64(i.Claimed), "session": i.Session, "consumer": handler.ConsumerName(x, i.Session),
+			"token": i.Claim,
 		}, err
 	})
 	return map[string]any{"info": info, "items": items.Rows, "failed": failed.Items}, cmp.Or(recipe.Unless(errOthers, op.NoNode), err)

@@ -15,7 +15,7 @@ import { retryAll } from './retry.js'
 const long = 3600_000 // for a taken item, and for a backlog; as in view/attention.go
 const urlOf = (name = '') => '/v1/queues/' + encodeURIComponent(name)
 
-/** @type {Record<'push' | 'cancel' | 'fail' | 'retry' | 'drop', (name: string, item: string) => Command>} */
+/** @type {Record<'push' | 'cancel' | 'fail' | 'retry' | 'drop', (name: string, item: string, token?: string) => Command>} */
 const commands = {
   push: (name, body) => ({
     title: 'Push an item', method: 'POST', url: `${urlOf(name)}/items`, body, coord: coord.pushItem(name, body),
@@ -25,9 +25,10 @@ const commands = {
     title: 'Cancel an item', method: 'POST', url: `${urlOf(name)}/items/${encodeURIComponent(id)}/cancel`, coord: coord.cancelItem(name, id),
     go: golang`err := queue.New(client, ${name}).Cancel(ctx, ${id})`,
   }),
-  fail: (name, id) => ({
-    title: 'Fail a taken item', method: 'POST', url: `${urlOf(name)}/items/${encodeURIComponent(id)}/set-aside`, coord: coord.failItem(name, id),
-    go: golang`in := &spec.Aside{}\nin.Name, in.Item, in.By = ${name}, ${id}, "your name"\n_, _, err := coord.Ask(ctx, client, spec.SetItemAside, in)`,
+  fail: (name, id, token = '') => ({
+    title: 'Fail a taken item', method: 'POST', url: `${urlOf(name)}/items/${encodeURIComponent(id)}/set-aside?token=${token}`,
+    coord: coord.failItem(name, id, token),
+    go: golang`in := &spec.Aside{}\nin.Name, in.Item, in.By = ${name}, ${id}, "your name"\nin.Token = ${BigInt(token)}\n_, _, err := coord.Ask(ctx, client, spec.SetItemAside, in)`,
   }),
   retry: (name, id) => ({
     title: 'Retry a failed item', method: 'POST', url: `${urlOf(name)}/failed/${encodeURIComponent(id)}/return`, coord: coord.retryItem(name, id),
@@ -87,10 +88,15 @@ const questionsFor = name => ({
   retry: (id = '') => ask({ title: `Retry ${id}?`, text: 'The item goes back into the queue.', button: 'Retry', done: 'Item returned', command: commands.retry(name, id) }),
   drop: (id = '') => ask({ title: `Drop ${id}?`, text: 'The item is deleted. This can’t be undone.', button: 'Drop', done: 'Item dropped', command: commands.drop(name, id) }),
   cancel: (id = '') => ask({ title: `Cancel ${id}?`, text: 'The item is deleted. This can’t be undone.', button: 'Delete the item', done: 'Item cancelled', command: commands.cancel(name, id) }),
-  fail: (id = '') => ask({
+  fail: (id = '', token = '') => ask({
     title: `Fail ${id}?`,
     text: 'The item moves to the failed items, with its data. The worker that has it is told to stop, and can’t acknowledge it. Work that isn’t fenced may go on until the worker notices.',
-    button: 'Fail the item', done: answer => `${answer.id} is among the failed items`, command: commands.fail(name, id),
+    button: 'Fail the item', done: answer => `${answer.id} is among the failed items`, command: commands.fail(name, id, token),
+    async run(command) {
+      const answer = await send(command)
+      const ended = answer.problem?.code === 'not_holder'
+      return ended ? failure(409, 'not_holder', 'That worker no longer has the item. Nothing was changed.') : answer
+    },
   }),
   retryAll: (total = 0) => ask({
     title: `Retry all failed items of ${name}?`,
@@ -109,7 +115,7 @@ function Details({ name = '' }) {
   const failed = data?.failed[0]
   useCommands(
     { title: 'List the items', url: `${urlOf(name)}/items`, coord: coord.showQueue(name), go: golang`items := queue.New(client, ${name}).Items(ctx)` },
-    commands.push(name, 'ITEM'), taken[0] && commands.fail(name, taken[0].id), failed && commands.retry(name, failed.id), failed && commands.drop(name, failed.id),
+    commands.push(name, 'ITEM'), taken[0] && commands.fail(name, taken[0].id, taken[0].token), failed && commands.retry(name, failed.id), failed && commands.drop(name, failed.id),
   )
   if (!data) return html`<${Missing} problem=${problem} />`
 
@@ -121,7 +127,7 @@ function Details({ name = '' }) {
 
   /** @type {Record<string, (item: Item) => Content>} */
   const actions = {
-    taken: i => mayFail && html`<${Action} kind="right danger" onClick=${() => questions.fail(i.id)}>Fail…<//>`,
+    taken: i => mayFail && html`<${Action} kind="right danger" onClick=${() => questions.fail(i.id, i.token)}>Fail…<//>`,
     failed: i => html`
       ${mayRetry && html`<${Action} kind="right" onClick=${() => questions.retry(i.id)}>Retry…<//>`}
       ${mayDrop && html`<${Action} kind="danger" onClick=${() => questions.drop(i.id)}>Drop…<//>`}`,
