@@ -26,11 +26,11 @@ func (g *Globals) serviceFlags(typed bool) (flags []string) {
 
 	// As a flag, the context would override a secret of the environment, which has no flag itself.
 	secretVariable := g.from["token"] == byVariable || (g.from["password"] == byVariable && g.inContext != nil && g.inContext.Password != "")
-	namesContext := g.inContext != nil && (g.from["context"] == byFlag || !secretVariable)
+	namesContext := (g.inContext != nil || g.from["context"] == byFlag) && !secretVariable
 
 	switch from := g.from["endpoints"]; {
 	case from == byDefault:
-	case namesContext && from != byFlag && endpoint.Covers(g.Endpoints, g.inContext.Endpoints, g.hasTLS()):
+	case namesContext && from != byFlag && g.inContext != nil && endpoint.Covers(g.Endpoints, g.inContext.Endpoints, g.hasTLS()):
 	default:
 		add("endpoints", g.givenEndpoints)
 	}
