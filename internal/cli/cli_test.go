@@ -416,7 +416,7 @@ func TestFlagsAnywhere(t *testing.T) {
 	}
 }
 
-// TestSources: flags override the environment, which overrides the context, which overrides the defaults.
+// TestSources: flags and their context override the environment, which overrides the current context.
 func TestSources(t *testing.T) {
 	testenv.Long(t)
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
@@ -439,7 +439,8 @@ func TestSources(t *testing.T) {
 	}{
 		{"", nil, "127.0.0.2:1"},
 		{"", []string{"-c", "two"}, "127.0.0.3:1"},
-		{"127.0.0.4:1", []string{"-c", "two"}, "127.0.0.4:1"},
+		{"127.0.0.4:1", []string{"-c", "two"}, "127.0.0.3:1"},
+		{"127.0.0.4:1", nil, "127.0.0.4:1"},
 		{"127.0.0.4:1", []string{"-e", "127.0.0.5:1"}, "127.0.0.5:1"},
 	} {
 		t.Setenv("COORD_ENDPOINTS", test.env)

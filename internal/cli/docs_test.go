@@ -35,7 +35,7 @@ func TestManPages(t *testing.T) {
 		if name == "coord-lock" && !strings.Contains(string(page), table) {
 			t.Errorf("the table is none any more:\n%s", page)
 		}
-		if strings.Contains(string(page), "--cacert") != (name == "coord") {
+		if strings.Contains(string(page), "--cert-key") != (name == "coord") {
 			t.Errorf("%s: the global flags belong on the first page, and on no other", name)
 		}
 		if name == "coord" && !strings.Contains(string(page), "history gone: a watch can") {

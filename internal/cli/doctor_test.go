@@ -231,7 +231,7 @@ var doctorDrills = map[string]struct {
 		d.queue("a; b", 1000)
 		d.findsNothing()
 		d.queue("a; b", 1)
-		d.finds(2, "warning [lock-waiters] 1000 clients wait for the lock a; b\ncoord locks show 'a; b'\ncoord locks break 'a; b'")
+		d.finds(2, "warning [lock-waiters] 1000 clients wait for the lock a; b\ncoord locks show 'a; b'\ncoord locks break --token TOKEN 'a; b'")
 		d.must("coord locks break 'a; b' -y")
 	}},
 	"lock-schemes": {1, nil, func(d *drill) {

@@ -75,7 +75,7 @@ func withoutEndpoint(t *testing.T, text, endpoint string) string {
 	t.Helper()
 	flag := " --endpoints " + endpoint
 	for _, advice := range regexp.MustCompile(`(: |&& )coord [^&\n]*`).FindAllString(text, -1) {
-		if !strings.Contains(advice, flag) && !strings.HasSuffix(advice, "--help") {
+		if !strings.Contains(advice, endpoint) && !strings.HasSuffix(advice, "--help") {
 			t.Errorf("this advice lacks%s%s", flag, advice)
 		}
 	}

@@ -25,7 +25,8 @@ func (g *Globals) serviceFlags(typed bool) (flags []string) {
 	}
 
 	// As a flag, the context would override a secret of the environment, which has no flag itself.
-	secretVariable := g.from["token"] == byVariable || (g.from["password"] == byVariable && g.inContext != nil && g.inContext.Password != "")
+	storesPassword := g.inContext != nil && g.inContext.Password != ""
+	secretVariable := g.from["token"] == byVariable || (g.from["password"] == byVariable && storesPassword)
 	namesContext := (g.inContext != nil || g.from["context"] == byFlag) && !secretVariable
 
 	switch from := g.from["endpoints"]; {
@@ -80,7 +81,7 @@ func (g *Globals) AdviseLine(line string) string {
 		}
 	}
 
-	if len(own) < len(words) || !takesFlags(target) { // after "--", flags would be arguments
+	if len(own) < len(words) || !takesFlags(target, flags) { // after "--", flags would be arguments
 		return "coord" + shellWords(flags) + strings.TrimPrefix(line, "coord")
 	}
 	return line + shellWords(flags)
@@ -93,8 +94,8 @@ var mention = regexp.MustCompile("(?m)(?:^|[ (`])(coord(?: [a-z-]+)+)")
 // AdviseIn adds this cluster and caller to the commands that a sentence mentions. Members write
 // such sentences too. The flags follow the name of a command, because its end isn't known.
 func (g *Globals) AdviseIn(text string) string {
-	flags := shellWords(g.serviceFlags(true))
-	if strings.Contains(text, flags) { // there are none, or Advise has added them
+	flags := g.serviceFlags(true)
+	if strings.Contains(text, shellWords(flags)) { // there are none, or Advise has added them
 		return text
 	}
 
@@ -102,8 +103,8 @@ func (g *Globals) AdviseIn(text string) string {
 	for at := mention.FindStringSubmatchIndex(text); at != nil; at = mention.FindStringSubmatchIndex(text) {
 		end, added := at[2]+len("coord"), ""
 		if c := g.advised(strings.Fields(text[at[2]:at[3]])); c != nil {
-			added = flags
-			if takesFlags(c) {
+			added = shellWords(flags)
+			if takesFlags(c, flags) {
 				end = at[2] + len(c.CommandPath())
 			}
 		}
@@ -135,7 +136,9 @@ func (g *Globals) advised(words []string) *cobra.Command {
 
 // takesFlags reports whether the flags keep their meaning after the name of c. A --token-file of
 // its own would make the caller's token that of another account.
-func takesFlags(c *cobra.Command) bool { return IsGlobal(c.Flags().Lookup("token-file")) }
+func takesFlags(c *cobra.Command, flags []string) bool {
+	return !slices.Contains(flags, "--token-file") || IsGlobal(c.Flags().Lookup("token-file"))
+}
 
 // AdviseError adds this cluster and caller to the commands of an error. Its next step is a
 // sentence, a command, or a sentence that ends with a colon and a command.
@@ -158,7 +161,11 @@ func (g *Globals) AdviseError(e *Error) {
 // Again returns this command with a flag, which replaces the same flag if the line has it. It
 // returns "" if the line can't be shown.
 func (a *Invocation) Again(flag string, value ...string) string {
-	return Typed(a.Cmd).again(flag, value, a.serviceFlags(false))
+	line, flags := Typed(a.Cmd), a.serviceFlags(false)
+	if !takesFlags(a.Cmd, flags) {
+		line, flags = slices.Concat(flags, line), nil
+	}
+	return line.again(flag, value, flags)
 }
 
 func shellWords(words []string) (text string) {

@@ -1,12 +1,14 @@
 package command
 
 import (
+	"os"
 	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
@@ -34,16 +36,33 @@ func TestAdviseError(t *testing.T) {
 		`coord rm 'x'\'' -- y'`:                `coord rm 'x'\'' -- y' --endpoints a`,
 		"coord rm -- -x":                       "coord --endpoints a rm -- -x",
 		"coord rm /x --endpoints b":            "coord rm /x --endpoints b",
-		"coord add x":                          "coord --endpoints a add x",
+		"coord add x":                          "coord add x --endpoints a",
 		"coord rm --help":                      "coord rm --help",
 		"coord dev":                            "coord dev",
 		"or else: coord rm /x":                 "or else: coord rm /x --endpoints a",
-		"run coord rm /x, or coord add and go": "run coord rm --endpoints a /x, or coord --endpoints a add and go",
+		"run coord rm /x, or coord add and go": "run coord rm --endpoints a /x, or coord add --endpoints a and go",
 		`coord can't, and "coord rm" is taken`: `coord can't, and "coord rm" is taken`,
 	} {
 		e := &Error{Next: next}
-		if g.AdviseError(e); e.Next != want {
+		g.AdviseError(e)
+		if e.Next != want {
 			t.Errorf("%s became\n%s, want\n%s", next, e.Next, want)
+		}
+	}
+}
+
+// A command with a --token-file of its own would store the caller's token.
+func TestAdviseKeepsMeaningOfTokenFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("t", []byte(spec.NewToken()), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	const advice, want = "coord add x", "coord --token-file t add x"
+	g := prepared(t, "--token-file", "t")
+	for _, got := range []string{g.AdviseLine(advice), g.AdviseIn(advice)} {
+		if got != want {
+			t.Errorf("%s became %s, want %s", advice, got, want)
 		}
 	}
 }
