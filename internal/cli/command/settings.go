@@ -301,6 +301,12 @@ func overridingVariables(name string, cx aContext) (names []string) {
 	return names
 }
 
+// HasCluster reports whether a command without flags may have another endpoint than the default.
+func HasCluster() bool {
+	all, err := loadContexts()
+	return err != nil || cmp.Or(os.Getenv("COORD_ENDPOINTS"), os.Getenv("COORD_CONTEXT"), all.Current) != ""
+}
+
 // clusterName names the cluster for a person.
 func (g *Globals) clusterName() string {
 	where := g.Endpoints[0]
