@@ -168,7 +168,7 @@ func clusterList(ms *spec.Members) string {
 	var list []string
 	for _, m := range ms.Members {
 		if m.Role != "none" {
-			list = append(list, m.Name+"="+m.PeerAddr)
+			list = append(list, m.Name+"="+cmp.Or(m.PeerAddr, "HOST:PORT")) // unknown after all addresses have changed
 		}
 	}
 	return strings.Join(list, ",")

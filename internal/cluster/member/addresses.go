@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/replica"
+	"github.com/coord-kv/coord/internal/protocol/manual"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -68,13 +70,38 @@ func (m *Member) isForeign(ms *fsm.Membership) bool {
 	})
 }
 
+// mayDialRecorded reports whether the addresses of a state may be used.
+//
+// A member behind NAT may list itself as 0.0.0.0, and so would its copy. That match proves nothing
+// if the list has others. It suffices for isForeign, or such a cluster could never seat a member.
+func (m *Member) mayDialRecorded(ms *fsm.Membership) bool {
+	if len(m.cfg.Members) == 1 {
+		return !m.isForeign(ms)
+	}
+
+	specific := slices.DeleteFunc(slices.Clone(ms.Members), func(x op.Member) bool {
+		host, _, err := net.SplitHostPort(x.Addr)
+		return err == nil && (host == "" || net.ParseIP(host).IsUnspecified())
+	})
+	return !m.isForeign(&fsm.Membership{Members: specific})
+}
+
 // recordedAddr returns the address that the state has for a member, or "" if it mustn't be used.
 func (m *Member) recordedAddr(id uint64) string {
 	ms := m.membership()
-	if x := ms.ByID(id); x != nil && x.Addr != erasedAddr && !m.isForeign(ms) {
+	if x := ms.ByID(id); x != nil && x.Addr != erasedAddr && m.mayDialRecorded(ms) {
 		return x.Addr
 	}
 	return ""
+}
+
+// warnIfForeign explains why members that are still at their old addresses aren't reached.
+func (m *Member) warnIfForeign() {
+	if ms := m.membership(); !m.warned && len(ms.Members) > 1 && m.isForeign(ms) {
+		m.warned = true
+		m.log.Warn("the cluster list has none of the addresses in the data, so those aren't dialled: this may be a copy",
+			"repair", "if other members haven't moved, put their present addresses into the list; see "+manual.Ref("docs/members.md#change-an-address"))
+	}
 }
 
 // eraseForeignAddrs erases the addresses of a foreign state. Each member that runs then publishes

@@ -121,6 +121,38 @@ func TestCopyStaysApart(t *testing.T) {
 	n5.keepsDialling(n3, dials)
 }
 
+// A member behind NAT may list itself as 0.0.0.0, so its copy has one address of the original.
+func TestCopyOfMemberWithWildcard(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	c := newCluster(t, 3).start()
+	n1, n3 := c.nodes[0], c.nodes[2]
+	n1.settled(3)
+
+	const wildcard = "0.0.0.0:1"
+	nameWildcard := func(list []peer.Member) {
+		n1.cfg.Members = slices.Clone(list)
+		n1.cfg.Members[0].Addr = wildcard
+		n1.restart()
+	}
+	for _, x := range c.nodes {
+		x.halt()
+		x.cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", strings.Replace(addr, wildcard, n1.addr, 1))
+		}
+		x.start()
+	}
+	nameWildcard(c.list)
+	c.until("the state has the wildcard", func() bool {
+		seat := n1.membership().Seat("n1")
+		return seat != nil && seat.Addr == wildcard
+	})
+
+	dials := c.becomeCopy(3)
+	nameWildcard(c.list)
+	n1.keepsDialling(n3, dials)
+}
+
 // The last member that moves has a list without any address of the state, as a copy has.
 func TestMovesWithOutdatedLists(t *testing.T) {
 	testenv.Long(t)

@@ -198,7 +198,12 @@ func (m *Member) describe(members []op.MemberStatus) {
 // applyPlan adds the names and addresses of the state. It keeps the names unique, because they are labels of metrics.
 func (m *Member) applyPlan(s *op.Status) {
 	latest := map[string]*op.MemberStatus{}
-	for _, p := range s.Plan.Members { // oldest first
+	for at, p := range s.Plan.Members { // oldest first
+		if p.Addr == erasedAddr {
+			s.Plan.Members = slices.Clone(s.Plan.Members)
+			s.Plan.Members[at].Addr = ""
+		}
+
 		i := slices.IndexFunc(s.Members, func(x op.MemberStatus) bool { return x.ID == p.ID })
 		if i < 0 {
 			continue

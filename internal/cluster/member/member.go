@@ -129,6 +129,7 @@ type Member struct {
 	removed  atomic.Bool   // this member has left the cluster for good
 	former   []string      // addresses that this member had before; constant after Open
 	erased   bool          // eraseForeignAddrs has succeeded; only followMembers uses it
+	warned   bool          // the same for warnIfForeign
 
 	conditions                           *condition.List
 	serving, changing, expiring, standby condition.Slot // see addConditions

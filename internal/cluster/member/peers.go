@@ -27,6 +27,7 @@ func (m *Member) membersChanged() { wakeup.Signal(m.changed) }
 func (m *Member) followMembers(ctx context.Context, r *replica.Replica) error {
 	seats := m.membership()
 	for !m.removed.Load() && !slices.Contains(r.Published().Removed, m.id) {
+		m.warnIfForeign()
 		m.updatePeers(r)
 		seats = m.followSeats(seats)
 		var retry <-chan time.Time
