@@ -22,8 +22,8 @@ import (
 //   - COORD_TLS_DIR, COORD_CACERT, COORD_CERT and COORD_CERT_KEY. Each connection reads the certificate again
 //
 // Other options for credentials or TLS have precedence, in any order. COORD_ENDPOINTS needs no option. The contexts of the
-// command aren't read. But under a command such as coord lock, the client takes what it lacks from
-// that command, if all its endpoints are the command's.
+// command aren't read. But under a command such as coord lock, the client takes that command's
+// credentials and TLS files, if all its endpoints are the command's.
 func WithEnvironment() Option { return func(c *config) { c.environment = true } }
 
 var (
@@ -35,26 +35,28 @@ func (c *config) hasCredentials() bool { return c.header != "" || c.token != nil
 
 // readEnvironment sets what no option has set.
 func (c *config) readEnvironment() error {
-	var files certs.ClientFiles
-	for i, to := range []*string{&files.Dir, &files.CA, &files.Cert, &files.Key} {
-		var err error
-		if *to, err = pathIn(tlsVariables[i]); err != nil && c.tls == nil {
-			return err
-		}
-	}
-	caller, _ := outer.For(c.endpoints, files, c.tls != nil)
-
+	caller, _ := outer.For(c.endpoints, c.tls != nil || firstSet(tlsVariables) != "", c.hasCredentials())
 	if !c.hasCredentials() {
 		if err := c.credentialsFromEnvironment(caller); err != nil {
 			return err
 		}
 	}
-
-	files.CA = cmp.Or(files.CA, caller.TLS.CA)
-	files.Cert, files.Key = cmp.Or(files.Cert, caller.TLS.Cert), cmp.Or(files.Key, caller.TLS.Key)
-	if c.tls != nil || files == (certs.ClientFiles{}) {
+	if c.tls != nil || cmp.Or(firstSet(tlsVariables), caller.CA, caller.Cert) == "" {
 		return nil
 	}
+
+	var files certs.ClientFiles
+	for i, to := range []*string{&files.Dir, &files.CA, &files.Cert, &files.Key} {
+		var err error
+		if *to, err = pathIn(tlsVariables[i]); err != nil {
+			return err
+		}
+	}
+	files.CA = cmp.Or(caller.CA, files.CA)
+	if caller.Cert != "" {
+		files.Cert, files.Key = caller.Cert, caller.Key
+	}
+
 	t, err := files.Config()
 	if err != nil {
 		return fmt.Errorf("couldn't use the TLS files of the environment: %w", err)
@@ -67,9 +69,10 @@ func (c *config) credentialsFromEnvironment(caller outer.Caller) error {
 	user, password := os.Getenv("COORD_USER"), os.Getenv("COORD_PASSWORD")
 	token := strings.Trim(os.Getenv("COORD_TOKEN"), " \t\r\n\ufeff")
 	file, err := pathIn("COORD_TOKEN_FILE")
-	if firstSet(credentialVariables) == "" {
-		user, token = caller.User, caller.Token
-		file = caller.TokenFile
+	user = cmp.Or(caller.User, user)
+	if caller.Token != "" || caller.TokenFile != "" {
+		token, file = caller.Token, caller.TokenFile
+		err = nil
 	}
 
 	switch {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -94,6 +95,11 @@ func serveMember(t *testing.T, history watch.Limits) (string, *member.Member) {
 		t.Fatalf("the member is not healthy:\n%s%s", r.out, r.err)
 	}
 	return url, m
+}
+
+func allCommands() *cobra.Command {
+	root, _ := newRoot(command.Stdio{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard})
+	return root
 }
 
 // result is the output and exit code of a command.
@@ -489,7 +495,7 @@ func TestContextsFile(t *testing.T) {
 
 // TestHelp: every command says what it is for and gives an example.
 func TestHelp(t *testing.T) {
-	visit(newRoot(command.Stdio{}), func(c *cobra.Command) {
+	visit(allCommands(), func(c *cobra.Command) {
 		if c.Short == "" || strings.HasSuffix(c.Short, ".") {
 			t.Errorf("%s: the summary is %q", c.CommandPath(), c.Short)
 		}

@@ -14,8 +14,7 @@ import (
 
 // addCommands adds all commands. The global flags are also added to the root, so that they can be given before the
 // command.
-func addCommands(root *cobra.Command, io command.Stdio) {
-	g := command.NewGlobals(io)
+func addCommands(root *cobra.Command, io command.Stdio, g *command.Globals) {
 	root.AddCommand(slices.Concat(nodecmd.Commands(g), recipecmd.Commands(g), admincmd.Commands(g), servecmd.Commands(g))...)
 	root.AddCommand(command.Contexts(g), newDocs(io), newManual(io), newVersion(io), newExitCodes())
 	addAliases(root)

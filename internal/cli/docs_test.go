@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -21,7 +20,7 @@ func TestManPages(t *testing.T) {
 	if r := execute(t.Context(), "", "docs", "man", dir); r.code != 0 {
 		t.Fatalf("%+v", r)
 	}
-	visit(newRoot(command.Stdio{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard}), func(c *cobra.Command) {
+	visit(allCommands(), func(c *cobra.Command) {
 		name := strings.ReplaceAll(c.CommandPath(), " ", "-")
 		page, err := os.ReadFile(filepath.Join(dir, name+".1"))
 		switch {
@@ -48,7 +47,7 @@ func TestManPages(t *testing.T) {
 // and its examples, and the meaning of each of its own flags. It links to the paragraphs on running
 // a program instead of repeating them.
 func TestReferenceHasWholeHelp(t *testing.T) {
-	visit(newRoot(command.Stdio{}), func(c *cobra.Command) {
+	visit(allCommands(), func(c *cobra.Command) {
 		if !c.HasParent() {
 			return
 		}

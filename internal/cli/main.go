@@ -29,7 +29,7 @@ func Run(ctx context.Context, args []string, io command.Stdio) int {
 }
 
 func dispatch(ctx context.Context, args []string, io command.Stdio) (_ *cobra.Command, code int) {
-	root := newRoot(io)
+	root, g := newRoot(io)
 	root.SetArgs(command.SeparateExec(args))
 	c, err := root.ExecuteContextC(command.WithTyped(ctx, args))
 	if err == nil {
@@ -40,6 +40,7 @@ func dispatch(ctx context.Context, args []string, io command.Stdio) (_ *cobra.Co
 		e = &command.Error{Code: command.ExitUsage, Err: err, Next: "coord help"}
 	}
 	suggestNoun(c, e)
+	g.AdviseCorrection(c, e)
 	e.Print(io.Messages())
 	return c, e.Code
 }

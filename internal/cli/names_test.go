@@ -15,7 +15,7 @@ import (
 
 // TestNames: all commands follow the rule of names.go, and no spelling leads to two of them.
 func TestNames(t *testing.T) {
-	root := newRoot(command.Stdio{})
+	root := allCommands()
 	visit(root, func(c *cobra.Command) {
 		if c == root {
 			return
@@ -47,7 +47,7 @@ func TestNames(t *testing.T) {
 
 // TestShownNames: the manual, which includes every help text, uses no alias.
 func TestShownNames(t *testing.T) {
-	root := newRoot(command.Stdio{})
+	root := allCommands()
 	pages, _ := filepath.Glob("../../docs/*.md")
 	for _, page := range append(pages, "../../README.md") {
 		text, err := os.ReadFile(page)
@@ -73,7 +73,7 @@ func TestShownNames(t *testing.T) {
 // TestGroups: the help of the root shows each visible command once.
 func TestGroups(t *testing.T) {
 	help := execute(t.Context(), "", "--help").out
-	for _, c := range newRoot(command.Stdio{}).Commands() {
+	for _, c := range allCommands().Commands() {
 		if n := strings.Count(help, "\n  "+c.Name()+" "); !c.Hidden && n != 1 {
 			t.Errorf("the help shows %s %d times: see rootGroups", c.Name(), n)
 		}
@@ -82,7 +82,7 @@ func TestGroups(t *testing.T) {
 
 // TestSuggestNoun: a verb after a command that runs a program leads to the noun, and never to running a name.
 func TestSuggestNoun(t *testing.T) {
-	root := newRoot(command.Stdio{})
+	root := allCommands()
 	for name, noun := range managedBy {
 		for _, c := range subcommand(root, noun).Commands() {
 			for _, verb := range append([]string{c.Name()}, c.Aliases...) {

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/op"
 )
@@ -23,7 +22,7 @@ var writeBaseline = flag.String("write-baseline", "", "`file` into which TestRel
 // names may be hidden. The names of flags are also those of environment variables and of keys in the configuration file.
 func TestReleased(t *testing.T) {
 	if *writeBaseline != "" {
-		if err := os.WriteFile(*writeBaseline, []byte(commandLine(newRoot(command.Stdio{}))), 0o644); err != nil {
+		if err := os.WriteFile(*writeBaseline, []byte(commandLine(allCommands())), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -37,7 +36,7 @@ func TestReleased(t *testing.T) {
 }
 
 func checkReleased(t *testing.T, baseline string) {
-	root := newRoot(command.Stdio{})
+	root := allCommands()
 	text, err := os.ReadFile(baseline)
 	if err != nil {
 		t.Fatal(err)

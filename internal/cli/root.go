@@ -8,7 +8,9 @@ import (
 	"github.com/coord-kv/coord/internal/cli/command"
 )
 
-func newRoot(io command.Stdio) *cobra.Command {
+// newRoot returns the tree of commands, and their global flags.
+func newRoot(io command.Stdio) (*cobra.Command, *command.Globals) {
+	g := command.NewGlobals(io)
 	root := &cobra.Command{
 		Use:   "coord",
 		Short: "A coordination service: a replicated tree with sessions, watches and locks",
@@ -25,9 +27,9 @@ func newRoot(io command.Stdio) *cobra.Command {
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.SetFlagErrorFunc(command.FlagError)
 	root.SetUsageFunc(writeUsage)
-	addCommands(root, io)
+	addCommands(root, io, g)
 	strictHelp(root)
-	return root
+	return root, g
 }
 
 // strictHelp makes invalid arguments usage errors, where cobra would show the help instead.

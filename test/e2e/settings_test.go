@@ -70,7 +70,7 @@ func startCompany(t *testing.T) *company {
 	}}).startMembers(t, 1)
 
 	co := &company{member: c.members[0], dir: t.TempDir(), path: filepath.Dir(binary) + ":" + os.Getenv("PATH")}
-	co.must(t, "", fmt.Sprintf(`mkdir ca; cp %s/ca.crt ca; cp %s/ca.crt other.crt
+	co.must(t, "", fmt.Sprintf(`mkdir ca; cp %s/ca.crt ca; cp -r %[1]s/ops client; cp %s/ca.crt other.crt
 		coord -e $SOCKET accounts add ops >ops.token
 		coord -e $SOCKET accounts add team >team.token
 		coord -e $SOCKET rules set / ops=admin team=write
@@ -169,7 +169,28 @@ func (co *company) expectClient(t *testing.T, program string) {
 		}
 	})
 
+	t.Run("no token", func(t *testing.T) {
+		out := co.must(t, forbiddenCluster(t), "COORD_TOKEN_FILE=ops.token coord -e $HOME_CLUSTER --tls-dir ca lock $NAME -- env -u COORD_TOKEN_FILE "+program)
+		if !strings.Contains(out, `"principal"`) || strings.Contains(out, `"id":"ops"`) {
+			t.Errorf("got\n%s\nwant a caller without an account", out)
+		}
+	})
+	t.Run("exported token for another cluster", func(t *testing.T) {
+		out := co.must(t, openCluster(t), "COORD_TOKEN_FILE=team.token coord -e $HOME_CLUSTER --tls-dir ca --token-file ops.token lock $NAME -- "+program+" $OTHER")
+		if !strings.Contains(out, co.team) {
+			t.Errorf("got\n%s\nwant the exported token", out)
+		}
+	})
+
 	// So it is for a job under su.
+	t.Run("variables instead of files that can't be read", func(t *testing.T) {
+		out := co.must(t, forbiddenCluster(t), `files=$(mktemp -d -p .); cp ops.token ca/ca.crt $files
+			export COORD_TOKEN=$(cat team.token) COORD_TLS_DIR=ca
+			coord -e $HOME_CLUSTER --tls-dir $files --token-file $files/ops.token lock $NAME -- sh -c 'rm -r $0; exec "$@"' $files `+program)
+		if !strings.Contains(out, `"id":"team"`) {
+			t.Errorf("got\n%s\nwant the account team", out)
+		}
+	})
 	t.Run("files that can't be read", func(t *testing.T) {
 		out := co.must(t, forbiddenCluster(t), `files=$(mktemp -d -p .); cp team.token ca/ca.crt $files
 			coord -e $HOME_CLUSTER --tls-dir $files --token-file $files/team.token lock $NAME -- \
@@ -240,6 +261,15 @@ func TestOtherCluster(t *testing.T) {
 		{"coord -c ops -e $OTHER,$HOME_CLUSTER contexts explain", `aren't sent(?s:.*)\ntoken +- +default`},
 		{"coord -c ops lock a -- env COORD_CONTEXT=other coord whoami -o json", `got \[\]`},
 		{"coord -c ops lock b -- coord -c other whoami -o json", `got \[\]`},
+		{"coord contexts use ops; COORD_CONTEXT=team coord lock c -- env -u COORD_ENDPOINTS coord whoami", `user:team`},
+		{exported + "coord lock d -- env COORD_CONTEXT=other coord whoami", `user:ops`},
+		{exported + "COORD_CONTEXT=other coord whoami", `^WARNING: COORD_ENDPOINTS overrides COORD_CONTEXT(?s:.*)user:ops`},
+		{"coord -c ops lock e -- sh -c 'export COORD_ENDPOINTS=$SOCKET; coord lock e -- true' || true", `would wait for itself`},
+		{"coord -e $HOME_CLUSTER get / || true", `context bare has these endpoints`},
+		{"coord contexts use ops; coord -e $HOME_CLUSTER --tls-dir client whoami -o json", `"identities":\[(\{"scheme":"(x509|ip|world)","id":"[^"]*"\},?)+\]`},
+		{"cp ops.token gone; coord contexts add other -e $OTHER --token-file gone; rm gone; coord -e $OTHER whoami -o json", `isn't used.*\n.*got \[\]`},
+		{"COORD_CONTEXT=team coord rm a/b || true", `see: coord rm /a/b --context team\n`},
+		{"XDG_CONFIG_HOME=/none COORD_DATA_DIR=$(dirname ${SOCKET#unix:}) coord watch / -R --since 1 --once --exec sh -c 'echo [$COORD_ENDPOINTS]'", `\[\]`},
 		{"COORD_TOKEN=$(cat ops.token) coord contexts add new -e $OTHER", `^context new has a copy of the token in COORD_TOKEN\n$`},
 		{"coord __complete get -c ''; coord __complete contexts use ''", `^(bare\nops\nother\nstored\nteam\n:4\n.*\n){2}$`},
 	} {

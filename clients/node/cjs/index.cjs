@@ -1734,6 +1734,7 @@ async function keepRegistered(holder, first) {
 __name(keepRegistered, "keepRegistered");
 
 // src/settings.js
+var import_node_crypto = require("node:crypto");
 var import_node_fs = require("node:fs");
 var import_node_os2 = require("node:os");
 var import_node_path = require("node:path");
@@ -1742,6 +1743,8 @@ var import_node_util4 = require("node:util");
 var ENDPOINT = /^(https?):\/\/(?:([\w.-]+)|\[([\da-f:.]+)\])(?::(\d+))?((?:\/[\w.~%@+=-]+)*)$/i;
 var TOKEN = /^coord-[\w-]{43}$/;
 var TOKEN_GRACE = 1e4;
+var IDENTITY_VARIABLES = ["TOKEN", "TOKEN_FILE", "USER", "TLS_DIR", "CERT", "CERT_KEY"];
+var TRUST_VARIABLES = ["TLS_DIR", "CACERT"];
 var Settings = class {
   static {
     __name(this, "Settings");
@@ -1764,18 +1767,23 @@ var Settings = class {
     this.sessionTtl = sessionTtlMs;
     this.grace = graceMs;
     this.warn = (message) => void warn(onWarning, `coord: ${message}`);
-    const token = options.token || process.env.COORD_TOKEN?.trim();
+    const inherits = !options.token && unchanged(0, IDENTITY_VARIABLES);
+    let token = options.token || process.env.COORD_TOKEN?.trim();
     this.tokenFile = token ? "" : pathIn("COORD_TOKEN_FILE");
     this.context = options.tls && (0, import_node_tls2.createSecureContext)(options.tls);
     this.tlsFiles = options.tls ? [] : tlsFiles();
     this.tlsTimes = "";
     const listed = String(options.endpoints ?? "") || process.env.COORD_ENDPOINTS;
     const texts = listed?.match(/[^,\s]+/g) ?? ["127.0.0.1"];
-    const filled = options.tls ? [] : withOuterTls(this.tlsFiles);
+    const filled = options.tls ? [] : withOuterTls(inherits, this.tlsFiles);
     if (areOuter(texts, options.tls || filled.some(Boolean) ? "https" : "http")) {
       this.tlsFiles = filled;
-      this.#outerToken = !token && !this.tokenFile;
-      if (this.#outerToken) this.tokenFile = outerFile("TOKEN_FILE");
+      const file = inherits && outerFile("TOKEN_FILE");
+      if (file) {
+        token = "";
+        this.tokenFile = file;
+        this.#outerToken = true;
+      }
     }
     this.authorization = token ? bearer(token, "the token") : this.#readToken();
     const scheme = options.tls || this.tlsFiles.some(Boolean) ? "https" : "http";
@@ -1873,13 +1881,20 @@ function outerFile(name) {
   return readable(path) ? path : "";
 }
 __name(outerFile, "outerFile");
-function withOuterTls([ca, cert, key]) {
+function unchanged(at, variables) {
+  const values = variables.map((name) => `${process.env[`COORD_${name}`] ?? ""}
+`).join("");
+  const digest = (0, import_node_crypto.createHash)("sha256").update(values).digest("hex").slice(0, 16);
+  return process.env.COORD_OUTER_DIGESTS?.split(",")[at] === digest;
+}
+__name(unchanged, "unchanged");
+function withOuterTls(inherits, [ca, cert, key]) {
   const outerKey = process.env.COORD_OUTER_CERT_KEY ?? "";
-  if (!cert && !key && (!outerKey || readable(outerKey))) {
-    cert = outerFile("CERT");
-    key = cert && outerKey;
+  if (inherits && outerFile("CERT") && (!outerKey || readable(outerKey))) {
+    [cert, key] = [outerFile("CERT"), outerKey];
   }
-  return [ca || outerFile("CACERT"), cert, key];
+  if (unchanged(1, TRUST_VARIABLES)) ca = outerFile("CACERT") || ca;
+  return [ca, cert, key];
 }
 __name(withOuterTls, "withOuterTls");
 function areOuter(texts, scheme) {
@@ -2051,7 +2066,7 @@ function liveConfig(transport, target, first, onChange) {
 __name(liveConfig, "liveConfig");
 
 // src/writer.js
-var import_node_crypto = require("node:crypto");
+var import_node_crypto2 = require("node:crypto");
 var LEASE_MS = 6e4;
 var LEASE_KEYS = 1e4;
 var LEASE_VERSION = 8;
@@ -2078,7 +2093,7 @@ var Writer = class {
     scope ??= this.#lasting;
     const lease = needsOwnSession(request) ? void 0 : await this.#enter(scope, end);
     try {
-      const keyed = merged(lease?.headers, { "idempotency-key": (0, import_node_crypto.randomUUID)() });
+      const keyed = merged(lease?.headers, { "idempotency-key": (0, import_node_crypto2.randomUUID)() });
       const headers = merged(request.headers, keyed);
       return await this.transport.call(scope, merged(request, { headers }), end);
     } catch (error) {

@@ -1,4 +1,5 @@
 // Endpoints, credentials and TLS, from options or from the variables of the command.
+import { createHash } from "node:crypto";
 import { closeSync, existsSync, openSync, readFileSync, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
@@ -10,6 +11,10 @@ import { allow, checkTime, demand } from "./values.js";
 const ENDPOINT = /^(https?):\/\/(?:([\w.-]+)|\[([\da-f:.]+)\])(?::(\d+))?((?:\/[\w.~%@+=-]+)*)$/i;
 const TOKEN = /^coord-[\w-]{43}$/;
 const TOKEN_GRACE = 10_000; // for which calls wait for a refused token to be replaced
+
+// As in the Go package internal/protocol/outer.
+const IDENTITY_VARIABLES = ["TOKEN", "TOKEN_FILE", "USER", "TLS_DIR", "CERT", "CERT_KEY"];
+const TRUST_VARIABLES = ["TLS_DIR", "CACERT"];
 
 /** Files are read again when they are replaced, because a client outlives its credentials. */
 export class Settings {
@@ -31,7 +36,8 @@ export class Settings {
     this.grace = graceMs;
     this.warn = (/** @type {string} */ message) => void warn(onWarning, `coord: ${message}`);
 
-    const token = options.token || process.env.COORD_TOKEN?.trim();
+    const inherits = !options.token && unchanged(0, IDENTITY_VARIABLES);
+    let token = options.token || process.env.COORD_TOKEN?.trim();
     this.tokenFile = token ? "" : pathIn("COORD_TOKEN_FILE");
 
     this.context = options.tls && createSecureContext(options.tls);
@@ -42,11 +48,15 @@ export class Settings {
     const texts = listed?.match(/[^,\s]+/g) ?? ["127.0.0.1"];
 
     // The credentials of the command that runs this program go only to that command's cluster.
-    const filled = options.tls ? [] : withOuterTls(this.tlsFiles);
+    const filled = options.tls ? [] : withOuterTls(inherits, this.tlsFiles);
     if (areOuter(texts, options.tls || filled.some(Boolean) ? "https" : "http")) {
       this.tlsFiles = filled;
-      this.#outerToken = !token && !this.tokenFile;
-      if (this.#outerToken) this.tokenFile = outerFile("TOKEN_FILE");
+      const file = inherits && outerFile("TOKEN_FILE");
+      if (file) {
+        token = "";
+        this.tokenFile = file;
+        this.#outerToken = true;
+      }
     }
     this.authorization = token ? bearer(token, "the token") : this.#readToken();
 
@@ -164,14 +174,24 @@ function outerFile(name) {
   return readable(path) ? path : "";
 }
 
-/** @param {string[]} files */
-function withOuterTls([ca, cert, key]) {
+/**
+ * Whether the variables are as the command left them, and so not the program's choice.
+ * @param {number} at @param {string[]} variables
+ */
+function unchanged(at, variables) {
+  const values = variables.map((name) => `${process.env[`COORD_${name}`] ?? ""}\n`).join("");
+  const digest = createHash("sha256").update(values).digest("hex").slice(0, 16);
+  return process.env.COORD_OUTER_DIGESTS?.split(",")[at] === digest;
+}
+
+/** @param {boolean} inherits @param {string[]} files */
+function withOuterTls(inherits, [ca, cert, key]) {
   const outerKey = process.env.COORD_OUTER_CERT_KEY ?? "";
-  if (!cert && !key && (!outerKey || readable(outerKey))) {
-    cert = outerFile("CERT");
-    key = cert && outerKey;
+  if (inherits && outerFile("CERT") && (!outerKey || readable(outerKey))) {
+    [cert, key] = [outerFile("CERT"), outerKey];
   }
-  return [ca || outerFile("CACERT"), cert, key];
+  if (unchanged(1, TRUST_VARIABLES)) ca = outerFile("CACERT") || ca;
+  return [ca, cert, key];
 }
 
 /** @param {string[]} texts @param {string} scheme */

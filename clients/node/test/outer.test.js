@@ -1,5 +1,6 @@
 // The settings that a client takes from the coord command that runs its program.
 import { deepEqual, equal } from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
@@ -15,6 +16,10 @@ syncBuiltinESMExports();
 
 const [OUTER, OWN] = ["a", "b"].map((letter) => `coord-${letter.repeat(43)}`);
 const TLS = { OUTER_CACERT: "ca", OUTER_CERT: "cert", OUTER_CERT_KEY: "key" };
+// Those of a command without variables of its own.
+const DIGESTS = [6, 2].map((n) =>
+  createHash("sha256").update("\n".repeat(n)).digest("hex").slice(0, 16),
+);
 let dir, warnings;
 
 beforeEach(() => {
@@ -31,6 +36,7 @@ afterEach(() => rmSync(dir, { recursive: true }));
 function settings(endpoints, outer, files = {}, options = {}) {
   for (const key of Object.keys(process.env)) if (key.startsWith("COORD_")) delete process.env[key];
   process.env.COORD_OUTER_ENDPOINTS = outer;
+  process.env.COORD_OUTER_DIGESTS = DIGESTS.join();
   for (const [key, name] of Object.entries({ OUTER_TOKEN_FILE: "token", ...files })) {
     process.env[`COORD_${key}`] = name && join(dir, name);
   }
@@ -63,16 +69,16 @@ test("the scheme of a bare endpoint", () => {
   }
 });
 
-test("the client's own token wins", () => {
+test("the client's own token replaces the whole identity", () => {
   for (const it of [
     settings("a", "https://a", TLS, { token: OWN }),
     settings("a", "https://a", { ...TLS, TOKEN_FILE: "own-token" }),
   ]) {
-    deepEqual([it.reloadToken(), it.tls()], [`Bearer ${OWN}`, "ca cert key"]);
+    deepEqual([it.reloadToken(), it.tls()], [`Bearer ${OWN}`, "ca"]);
   }
 });
 
-test("TLS files fill gaps if they can be read", () => {
+test("TLS files apply if they can be read", () => {
   for (const [files, want] of [
     [{}, "ca cert key"],
     [{ CACERT: "own" }, "own cert key"],

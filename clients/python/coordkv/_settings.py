@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import math
 import os
 import re
@@ -17,6 +18,10 @@ from ._errors import log
 ENDPOINT = re.compile(r"https?://([\w.-]+|\[[\da-f:.]+\])(:\d+)?(/[\w.~%@+=-]+)*", re.I | re.A)
 TOKEN_GRACE = 10  # seconds for which calls wait for a refused token to be replaced
 
+# As in the Go package internal/protocol/outer.
+IDENTITY_VARIABLES = "TOKEN TOKEN_FILE USER TLS_DIR CERT CERT_KEY"
+TRUST_VARIABLES = "TLS_DIR CACERT"
+
 
 class Settings:
     """Files are read again when they are replaced, because a client outlives its credentials."""
@@ -24,6 +29,7 @@ class Settings:
     def __init__(
         self, endpoints: str | Sequence[str] | None, token: str | None, tls: ssl.SSLContext | None
     ) -> None:
+        inherits = not token and _unchanged(0, IDENTITY_VARIABLES)
         token = token or os.getenv("COORD_TOKEN", "").strip()
         self._token_file = "" if token else _path_in("COORD_TOKEN_FILE")
         self._token_due: float | None = None  # None until one is accepted, and infinite while it is
@@ -40,12 +46,13 @@ class Settings:
         texts = texts or ["127.0.0.1:7070"]
 
         # The credentials of the command that runs this program go only to that command's cluster.
-        filled = [] if tls else _with_outer_tls(*self._tls_files)
+        filled = [] if tls else _with_outer_tls(inherits, *self._tls_files)
         self._outer_token = False
         if _are_outer(texts, "https" if tls or any(filled) else "http"):
             self._tls_files = filled
-            if not token and not self._token_file:
-                self._token_file, self._outer_token = _outer_file("TOKEN_FILE"), True
+            if inherits and (file := _outer_file("TOKEN_FILE")):
+                token = ""
+                self._token_file, self._outer_token = file, True
         self.authorization = _bearer(token, "the token") if token else self._read_token()
 
         scheme = "https" if tls or any(self._tls_files) else "http"
@@ -140,12 +147,20 @@ def _outer_file(name: str) -> str:
     return path if _readable(path) else ""
 
 
-def _with_outer_tls(ca: str, cert: str, key: str) -> list[str]:
+def _unchanged(at: int, variables: str) -> bool:
+    """Whether the variables are as the command left them, and so not the program's choice."""
+    values = "".join(os.getenv(f"COORD_{name}", "") + "\n" for name in variables.split())
+    digest = hashlib.sha256(os.fsencode(values)).hexdigest()[:16]
+    return os.getenv("COORD_OUTER_DIGESTS", "").split(",")[at : at + 1] == [digest]
+
+
+def _with_outer_tls(inherits: bool, ca: str, cert: str, key: str) -> list[str]:
     outer_key = os.getenv("COORD_OUTER_CERT_KEY", "")
-    if not cert and not key and (not outer_key or _readable(outer_key)):
-        cert = _outer_file("CERT")
-        key = cert and outer_key
-    return [ca or _outer_file("CACERT"), cert, key]
+    if inherits and _outer_file("CERT") and (not outer_key or _readable(outer_key)):
+        cert, key = _outer_file("CERT"), outer_key
+    if _unchanged(1, TRUST_VARIABLES):
+        ca = _outer_file("CACERT") or ca
+    return [ca, cert, key]
 
 
 def _are_outer(texts: list[str], scheme: str) -> bool:

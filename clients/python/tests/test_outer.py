@@ -1,5 +1,6 @@
 """The settings that a client takes from the coord command that runs its program."""
 
+import hashlib
 import os
 import ssl
 import tempfile
@@ -10,6 +11,8 @@ from unittest import mock
 from coordkv._settings import Settings
 
 OUTER, OWN = ("coord-" + 43 * letter for letter in "ab")
+# Those of a command without variables of its own.
+DIGESTS = ",".join(hashlib.sha256(n * b"\n").hexdigest()[:16] for n in [6, 2])
 TLS = {"OUTER_CACERT": "ca", "OUTER_CERT": "cert", "OUTER_CERT_KEY": "key"}
 
 
@@ -29,6 +32,7 @@ class OuterTest(unittest.TestCase):
     def settings(self, endpoints, outer, token=None, tls=None, **files):
         files = {"OUTER_TOKEN_FILE": "token", **files}
         variables = {f"COORD_{key}": name and str(self.dir / name) for key, name in files.items()}
+        variables["COORD_OUTER_DIGESTS"] = DIGESTS
         self.create.reset_mock()
         with mock.patch.dict(os.environ, variables, clear=True, COORD_OUTER_ENDPOINTS=outer):
             return Settings(endpoints, token, tls)
@@ -63,14 +67,14 @@ class OuterTest(unittest.TestCase):
                 got = settings.endpoints[0].scheme, bool(settings.authorization)
                 self.assertEqual(got, (scheme, applies))
 
-    def test_own_token_wins(self):
+    def test_own_token_replaces_the_whole_identity(self):
         for own in [{"token": OWN}, {"TOKEN_FILE": "own"}]:
             with self.subTest(**own):
                 settings = self.settings("a", "https://a", **TLS, **own)
                 self.assertEqual(settings.reload_token(), f"Bearer {OWN}")
-                self.assertEqual(self.loaded(), "ca cert key")
+                self.assertEqual(self.loaded(), "ca")
 
-    def test_tls_files_fill_gaps_if_they_can_be_read(self):
+    def test_tls_files_apply_if_they_can_be_read(self):
         for files, want in [
             ({}, "ca cert key"),
             ({"CACERT": "own"}, "own cert key"),

@@ -156,7 +156,7 @@ func downloadBackup(ctx context.Context, a *command.Invocation, w io.Writer) err
 func notBackedUp(err error) error {
 	out, _ := errors.AsType[*command.Error](command.Failed(err, "take a backup"))
 	if errors.Is(err, &op.Error{Code: op.Denied}) {
-		out.Next = "set COORD_TOKEN to an administrator's token, or on a member's machine use --endpoints unix:DATA-DIR/admin.sock"
+		out.Next = "give an administrator's token with --token-file or COORD_TOKEN, or on a member's machine use --endpoints unix:DATA-DIR/admin.sock"
 	}
 	return out
 }

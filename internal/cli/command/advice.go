@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -44,6 +45,8 @@ func (g *Globals) serviceFlags(typed bool) (flags []string) {
 		switch {
 		case value == "", name == "password", name == "token", !outer.Lasting(value):
 		case from == byContext && namesContext, from != byFlag && g.usesSocket():
+		case from == byVariable && name != "user": // cron's directory isn't the reader's
+			add(name, absolute(value))
 		default:
 			add(name, value)
 		}
@@ -161,11 +164,24 @@ func (g *Globals) AdviseError(e *Error) {
 // Again returns this command with a flag, which replaces the same flag if the line has it. It
 // returns "" if the line can't be shown.
 func (a *Invocation) Again(flag string, value ...string) string {
-	line, flags := Typed(a.Cmd), a.serviceFlags(false)
-	if !takesFlags(a.Cmd, flags) {
-		line, flags = slices.Concat(flags, line), nil
+	return a.retype(a.Cmd, Typed(a.Cmd).withFlag(flag, value...))
+}
+
+// AdviseCorrection makes the corrected command line the next step of an error that has one. Such
+// an error comes from the check of the arguments, so the settings may not have been read yet.
+func (g *Globals) AdviseCorrection(c *cobra.Command, e *Error) {
+	if e.corrected != nil && (g.root != nil || g.Prepare(c) == nil) {
+		e.Next = cmp.Or(g.retype(c, e.corrected), e.Next)
 	}
-	return line.again(flag, value, flags)
+}
+
+// retype returns a changed command line of c, with the settings that weren't typed.
+func (g *Globals) retype(c *cobra.Command, line TypedLine) string {
+	flags, at := g.serviceFlags(false), line.endOfFlags()
+	if !takesFlags(c, flags) {
+		at = 0
+	}
+	return slices.Insert(line, at, flags...).command()
 }
 
 func shellWords(words []string) (text string) {

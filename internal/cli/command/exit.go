@@ -32,9 +32,13 @@ type Error struct {
 	Next    string
 	no      string // the missing node, if the next step is to list its parent
 	unknown bool   // the request may have taken effect
-	Again   bool   // the next step is the same command with all its flags
-	Child   bool   // the exit code is that of a program, or says why it wasn't run or was stopped
-	Silent  bool   // nothing is printed, because standard output has everything
+	refused bool   // the cause is the lack of a valid token, or of TLS files
+
+	corrected TypedLine // the next step, if the user has only mistyped an argument
+
+	Again  bool // the next step is the same command with all its flags
+	Child  bool // the exit code is that of a program, or says why it wasn't run or was stopped
+	Silent bool // nothing is printed, because standard output has everything
 }
 
 func (e *Error) Error() string { return e.Err.Error() }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/coord-kv/coord/coord"
@@ -30,6 +31,8 @@ func Failed(err error, what string, args ...any) error {
 			out.Next = "see who you are with coord whoami, or on a member's machine use -e unix:DATA_DIR/admin.sock"
 		}
 	}
+	out.refused = slices.Contains([]endpoint.Failure{endpoint.Unauthenticated, endpoint.NeedsTLS, endpoint.UnknownCA}, endpoint.FailureOf(err))
+
 	switch {
 	case errors.Is(err, coord.ErrUnreachable), errors.Is(err, endpoint.HostName), errors.Is(err, endpoint.Foreign), errors.Is(err, endpoint.TooOld),
 		errors.Is(err, endpoint.NeedsTLS):

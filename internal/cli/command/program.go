@@ -14,13 +14,12 @@ import (
 // StartProgram starts a program with the cluster and the caller of this command. All commands start
 // their programs here. c.Env has precedence, except for the endpoints.
 func (g *Globals) StartProgram(c child.Command) (*child.Process, error) {
-	variables := g.callerVariables()
 	if token := g.tokenWithoutFile(); token != "" {
 		c.Secrets = append(c.Secrets, child.Secret{Variable: outer.TokenFile, Data: []byte(token + "\n")})
 	}
 
 	var env []string
-	for name, value := range variables {
+	for name, value := range g.callerVariables() {
 		if value != os.Getenv(name) {
 			env = append(env, name+"="+value)
 		}
@@ -31,53 +30,59 @@ func (g *Globals) StartProgram(c child.Command) (*child.Process, error) {
 	return child.Start(c)
 }
 
+// FoundSocket reports whether the endpoint is the socket that COORD_DATA_DIR leads to.
+func (g *Globals) FoundSocket() bool { return g.from["endpoints"] == byDataDir }
+
 // callerVariables returns the variables that give a program the caller of this command.
 //
-// What the program doesn't inherit anyway goes into the variables of package outer. Those only fill
-// gaps, so a usual variable that this command has overridden must not stay as it is.
+// The user's own variables stay as they are, because a job under su or for another cluster may need
+// them. Only those that a typed context has overridden go: they belong to another cluster.
 func (g *Globals) callerVariables() map[string]string {
-	env := map[string]string{outer.Context: "", outer.User: "", outer.TokenFile: ""}
+	files := g.tls.files.Resolved()
+	env := map[string]string{
+		outer.Context: "", outer.User: "", outer.TokenFile: "",
+		outer.CA: absolute(files.CA), outer.Cert: absolute(files.Cert), outer.Key: absolute(files.Key),
+	}
 
-	if g.inContext != nil && g.from["user"] != byFlag && g.from["token-file"] != byFlag {
+	fromElsewhere := func(name string) bool { return g.from[name] != byDefault && g.from[name] != byContext }
+	if g.inContext != nil && !slices.ContainsFunc([]string{"user", "token", "token-file"}, fromElsewhere) {
 		env[outer.Context] = g.context
 	}
-	if os.Getenv("COORD_CONTEXT") != "" {
-		env["COORD_CONTEXT"] = env[outer.Context]
-	}
-
-	if g.from["user"] != byVariable && g.from["password"] != byContext { // with another password, it would be another identity
+	if g.from["password"] != byContext { // without that password, the user would be another identity
 		env[outer.User] = g.User
 	}
-	if g.from["token-file"] != byVariable && g.sharesTokenFile() {
+	if g.sharesTokenFile() {
 		env[outer.TokenFile] = absolute(g.tokenFile)
 	}
-	files := g.tls.files.Resolved()
-	env[outer.CA] = absolute(files.CA)
-	env[outer.Cert], env[outer.Key] = absolute(files.Cert), absolute(files.Key)
 
 	for _, name := range g.overridden {
 		env[config.EnvName(name)] = ""
 	}
-	isSet := func(name string) bool {
-		return os.Getenv(config.EnvName(name)) != "" && !slices.Contains(g.overridden, name)
+	if g.from["context"] == byFlag && os.Getenv("COORD_CONTEXT") != "" {
+		env["COORD_CONTEXT"] = g.context
 	}
 
-	hasOwn := isSet("user") || isSet("token") || isSet("token-file")
-	if hasOwn && g.from["user"] == byFlag {
-		env["COORD_USER"] = g.User
-	}
-	if from := g.from["token-file"]; hasOwn && g.tokenFile != "" && (from == byFlag || from == byVariable) {
-		env["COORD_TOKEN"], env["COORD_TOKEN_FILE"] = "", ""
-		if g.sharesTokenFile() {
-			env["COORD_TOKEN_FILE"] = absolute(g.tokenFile)
+	getenv := func(name string) string {
+		if value, ok := env[name]; ok {
+			return value
 		}
+		return os.Getenv(name)
 	}
-	for _, name := range tlsSettings {
-		if from := g.from[name]; from == byVariable || (from == byFlag && (isSet(name) || isSet("tls-dir"))) {
-			env[config.EnvName(name)] = absolute(*g.setting(name))
-		}
+	env[outer.Digests] = outer.Digest(getenv, outer.IdentityVariables...) + "," + outer.Digest(getenv, outer.TrustVariables...)
+	if os.Getenv("COORD_ENDPOINTS") == "" || outerContextDigest() != "" {
+		env[outer.Digests] += "," + outer.Digest(getenv, "COORD_CONTEXT")
 	}
 	return env
+}
+
+// outerContextDigest returns the digest of COORD_CONTEXT as the program got it. It returns "" unless
+// COORD_ENDPOINTS is set only because an outer command has set it.
+func outerContextDigest() string {
+	digests := strings.Split(os.Getenv(outer.Digests), ",")
+	if len(digests) < 3 || os.Getenv("COORD_ENDPOINTS") != os.Getenv(outer.Endpoints) {
+		return ""
+	}
+	return digests[2]
 }
 
 // sharesTokenFile reports whether the token has a file that another process can read again.

@@ -43,6 +43,7 @@ func (a *Invocation) InSessions(ctx context.Context, name string, ttl time.Durat
 			a.NoteTTL(ttl, s.TTL())
 		}
 		go a.Staleness().Follow(s.States())
+		a.cluster = s.Conn().(recipe.Identifier).ClusterID()
 		if work(s) {
 			return coord.ErrSessionExpired
 		}
@@ -142,9 +143,16 @@ func (a *Invocation) SecretToSend(ctx context.Context, id string) (string, error
 
 // NoSecret returns the error for a request in a session whose secret isn't set.
 func NoSecret(id string) error {
-	return &Error{
+	e := &Error{
 		Code: ExitDenied, Err: fmt.Errorf("the secret of session %s is missing", id),
 		Why:  "requests in a session need its secret",
-		Next: "set COORD_SESSION_SECRET to what coord sessions open printed",
+		Next: "set COORD_SESSION_SECRET to the secret that was printed when the session was opened",
 	}
+	if _, own := InheritedGrants(id); own != nil {
+		e.Why += "; the outer command has ended, or runs as another user"
+		e.Next = withoutSession
+	}
+	return e
 }
+
+const withoutSession = "to work without that session, put COORD_SESSION= before this command; its locks then guard only writes with --fence"

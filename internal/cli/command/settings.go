@@ -12,7 +12,6 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/certs"
 	"github.com/coord-kv/coord/internal/base/phrase"
-	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/outer"
 	"github.com/coord-kv/coord/internal/server/config"
@@ -125,18 +124,16 @@ func (g *Globals) forget(name string) {
 
 // readContext applies the context of the command, or else the settings of an outer command.
 func (g *Globals) readContext() error {
-	// An outer command has left only its own context in COORD_CONTEXT, and has set COORD_ENDPOINTS.
-	// So another context is the program's choice, and counts as it would without that command.
-	if outerEndpoints := os.Getenv(outer.Endpoints); g.from["context"] == byVariable && outerEndpoints != "" {
-		if g.context == os.Getenv(outer.Context) {
-			delete(g.from, "context")
-		} else if g.from["endpoints"] == byVariable && os.Getenv("COORD_ENDPOINTS") == outerEndpoints {
-			delete(g.from, "endpoints")
-		}
+	// A program that sets COORD_CONTEXT gets that context, as it would without the outer command.
+	digest := outerContextDigest()
+	chosen := g.from["context"] == byVariable && digest != "" && digest != outer.Digest(os.Getenv, "COORD_CONTEXT")
+	if chosen && g.from["endpoints"] == byVariable {
+		delete(g.from, "endpoints")
 	}
 
-	// A command that names only its endpoints must work whatever the state of the file.
-	optional := g.from["context"] == byDefault && g.from["endpoints"] != byDefault
+	// A command that names only its endpoints must work whatever the state of the contexts.
+	hasEndpoints := g.from["endpoints"] != byDefault
+	optional := hasEndpoints && g.from["context"] == byDefault
 	all, err := loadContexts()
 	if err != nil && !optional {
 		return err
@@ -144,8 +141,7 @@ func (g *Globals) readContext() error {
 		all = &contexts{}
 	}
 
-	if caller, ok := outer.For(g.Endpoints, g.tls.files, false); ok && optional {
-		g.applyOuter(all, caller)
+	if hasEndpoints && g.from["context"] != byFlag && !chosen && g.applyOuter(all) {
 		return nil
 	}
 	if g.from["context"] == byDefault {
@@ -156,6 +152,10 @@ func (g *Globals) readContext() error {
 		return noContext(g.context, ExitUsage)
 	} else if known {
 		g.applyContext(all, cx)
+	}
+
+	if g.inContext == nil {
+		g.otherContext = all.covering(g.Endpoints)
 	}
 	return nil
 }
@@ -173,8 +173,15 @@ func (g *Globals) applyContext(all *contexts, cx aContext) {
 	case g.from["endpoints"] == byDefault:
 		g.Endpoints, g.from["endpoints"] = slices.Clone(cx.Endpoints), byContext
 	case !endpoint.Covers(cx.Endpoints, g.Endpoints, g.hasTLS() || cx.hasTLS()):
-		if typed && !g.usesSocket() && !g.hasCredentials() && cx.hasCredentials() {
-			g.Note("the credentials of context %s aren't sent, because --endpoints has others than its own", Pasteable(g.context))
+		g.noteUnused(cx)
+		return
+	case typed: // the user has asked for all of it
+	case !cx.usable():
+		g.Note("context %s has these endpoints, but isn't used, because its token or TLS files can't be read", Pasteable(g.context))
+		return
+	case g.hasCredentials() || g.tls.files.Resolved().Cert != "": // with both identities, it would have the rights of both
+		if g.tls.files.Dir == "" {
+			g.fill("cacert", cx.tlsFiles().Resolved().CA, byContext)
 		}
 		return
 	}
@@ -185,6 +192,18 @@ func (g *Globals) applyContext(all *contexts, cx aContext) {
 	}
 	g.fill("tls-dir", cx.TLSDir, byContext)
 	g.takeCredentials(cx)
+}
+
+// noteUnused says so if the user has named a context, and the endpoints aren't its own.
+func (g *Globals) noteUnused(cx aContext) {
+	name := Pasteable(g.context)
+	switch {
+	case g.from["context"] == byFlag && !g.usesSocket() && !g.hasCredentials() && cx.hasCredentials():
+		g.Note("the credentials of context %s aren't sent, because it doesn't list all of --endpoints", name)
+	case g.from["context"] != byVariable || g.from["endpoints"] != byVariable:
+	case !endpoint.Overlap(cx.Endpoints, g.Endpoints, g.hasTLS() || cx.hasTLS()):
+		g.Warn("COORD_ENDPOINTS overrides COORD_CONTEXT; for the context, use --context %s", name)
+	}
 }
 
 // takeCredentials takes those of the context, unless the command has its own.
@@ -201,104 +220,43 @@ func (g *Globals) takeCredentials(cx aContext) {
 	}
 }
 
-// applyOuter takes the caller of the outer command. The current context has no say, because it may
-// have the same endpoints and another account.
-func (g *Globals) applyOuter(all *contexts, caller outer.Caller) {
-	g.fill("cacert", caller.TLS.CA, byOuter)
-	g.fill("cert", caller.TLS.Cert, byOuter)
-	g.fill("cert-key", caller.TLS.Key, byOuter)
+// applyOuter takes the caller of an outer command, if there is one with these endpoints. No other
+// context has a say then, because it may have the same endpoints and another account.
+func (g *Globals) applyOuter(all *contexts) bool {
+	typed := func(name string) bool { return g.from[name] == byFlag }
+	caller, ok := outer.For(g.Endpoints, g.hasTLS(), slices.ContainsFunc([]string{"user", "token-file", "tls-dir", "cert"}, typed))
+	if !ok {
+		return false
+	}
+	replace := func(name, value string) {
+		g.forget(name)
+		g.fill(name, value, byOuter)
+	}
+
+	if caller.CA != "" && !typed("cacert") && !typed("tls-dir") {
+		replace("cacert", caller.CA)
+	}
+	if caller.Cert != "" {
+		replace("cert", caller.Cert)
+		replace("cert-key", caller.Key)
+	}
 
 	// The context itself is better than its copy: it has the password, and follows a new token.
-	g.context, g.from["context"] = os.Getenv(outer.Context), byOuter
-	if cx, ok := all.Contexts[g.context]; ok && endpoint.Covers(cx.Endpoints, g.Endpoints, g.hasTLS()) {
+	if cx, ok := all.Contexts[caller.Context]; ok && endpoint.Covers(cx.Endpoints, g.Endpoints, g.hasTLS()) && cx.usable() {
+		g.context, g.from["context"] = caller.Context, byOuter
 		g.inContext = &cx
 		g.takeCredentials(cx)
+		return true
 	}
 
-	if !g.hasCredentials() {
-		g.fill("user", caller.User, byOuter)
-		g.fill("token", caller.Token, byOuter)
-		g.fill("token-file", caller.TokenFile, byOuter)
+	if caller.User != "" {
+		replace("user", caller.User)
 	}
-}
-
-// overrideVariables forgets the variables that a typed context overrides, and returns the names of
-// those that say something else than the context.
-//
-// The variables are meant for the cluster that the command would use without the flag. If the
-// context is another cluster, they must not even fill its gaps: an open staging cluster would get
-// the token of production.
-func (g *Globals) overrideVariables(all *contexts, cx aContext) (names []string) {
-	secure := g.hasTLS() || cx.hasTLS()
-	meant := all.Contexts[cmp.Or(os.Getenv("COORD_CONTEXT"), all.Current)].Endpoints
-	if list := os.Getenv("COORD_ENDPOINTS"); list != "" {
-		meant = strings.Split(list, ",")
+	if caller.Token != "" || caller.TokenFile != "" {
+		replace("token", caller.Token)
+		replace("token-file", caller.TokenFile)
 	}
-	own := cx.Endpoints
-	if g.from["endpoints"] == byFlag {
-		own = slices.Concat(own, g.Endpoints)
-	}
-	elsewhere := !endpoint.Overlap(own, meant, secure)
-
-	if other := os.Getenv("COORD_CONTEXT"); other != "" && other != g.context {
-		names = append(names, "COORD_CONTEXT")
-	}
-	if g.from["endpoints"] == byVariable {
-		delete(g.from, "endpoints")
-		if !endpoint.Covers(cx.Endpoints, meant, secure) {
-			names = append(names, "COORD_ENDPOINTS")
-		}
-	}
-
-	// A context that doesn't apply to the typed endpoints has nothing to put in their place.
-	applies := g.from["endpoints"] != byFlag || endpoint.Covers(cx.Endpoints, g.Endpoints, secure)
-
-	// A password has no flag, so the variable is the only way to give one that isn't stored.
-	needsPassword := g.from["user"] == byFlag || (cx.User != "" && cx.Password == "" && (g.User == "" || !elsewhere))
-
-	for _, name := range callerSettings {
-		replaced := cx.hasTLS()
-		if slices.Contains(credentialSettings, name) {
-			replaced = cx.hasCredentials()
-		}
-		overridden := elsewhere || (replaced && applies)
-		if !overridden || (name == "password" && needsPassword) {
-			continue
-		}
-
-		g.overridden = append(g.overridden, name)
-		if g.from[name] == byVariable {
-			if !cx.agrees(name, *g.setting(name)) {
-				names = append(names, config.EnvName(name))
-			}
-			g.forget(name)
-		}
-	}
-	return names
-}
-
-// overridingVariables returns the variables that override a context in a command without flags.
-func overridingVariables(name string, cx aContext) (names []string) {
-	if other := os.Getenv("COORD_CONTEXT"); other != "" && other != name {
-		names = append(names, "COORD_CONTEXT")
-	}
-	list := os.Getenv("COORD_ENDPOINTS")
-	if list != "" && !endpoint.Covers(cx.Endpoints, strings.Split(list, ","), cx.hasTLS()) {
-		names = append(names, "COORD_ENDPOINTS")
-	}
-
-	for _, setting := range callerSettings {
-		replaces := cx.hasTLS()
-		if slices.Contains(credentialSettings, setting) {
-			replaces = cx.hasCredentials()
-		}
-		value, _ := userfile.Path(os.Getenv(config.EnvName(setting))) // a command reports the error
-		completes := setting == "password" && cx.Password == ""
-		if replaces && value != "" && !completes && !cx.agrees(setting, value) {
-			names = append(names, config.EnvName(setting))
-		}
-	}
-	return names
+	return true
 }
 
 // HasCluster reports whether a command without flags may have another endpoint than the default.

@@ -2,16 +2,17 @@
 // program that it runs. The command and the Go client read them here. The libraries for Python and
 // Node.js have twins in their settings.
 //
-// They are separate from COORD_TOKEN_FILE and its like, because they apply only to the command's
-// endpoints, and because a file that the program can't read is no error. ADR 32 has the reasons.
+// They override COORD_TOKEN_FILE and its like, but only for the command's endpoints, only if the
+// program can read the file, and only while it leaves those variables as it got them. In every other
+// case, the program works as it would without them. ADR 32 has the reasons.
 package outer
 
 import (
-	"cmp"
+	"crypto/sha256"
+	"fmt"
 	"os"
 	"strings"
 
-	"github.com/coord-kv/coord/internal/base/certs"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 )
@@ -19,36 +20,62 @@ import (
 // The names of the variables. An empty one is the same as none.
 const (
 	Endpoints = "COORD_OUTER_ENDPOINTS"
-	Context   = "COORD_OUTER_CONTEXT" // unless a flag has replaced its credentials
+	Context   = "COORD_OUTER_CONTEXT" // unless the credentials come from elsewhere
 	User      = "COORD_OUTER_USER"    // of the password in COORD_PASSWORD
 	TokenFile = "COORD_OUTER_TOKEN_FILE"
 	CA        = "COORD_OUTER_CACERT"
 	Cert      = "COORD_OUTER_CERT"
 	Key       = "COORD_OUTER_CERT_KEY"
+
+	// Digests has the digests of IdentityVariables and TrustVariables as the program got them, with
+	// a comma between. Further elements are for the command alone.
+	Digests = "COORD_OUTER_DIGESTS"
 )
 
-// Caller is what a program can use of the settings of its command.
-type Caller struct {
-	User             string
-	Token, TokenFile string            // at most one is set
-	TLS              certs.ClientFiles // only what the program's own files lack
+// A program that changes one of these variables chooses its own identity, or its own CA. The
+// password is left out, because its digest would allow guesses.
+var (
+	IdentityVariables = []string{"COORD_TOKEN", "COORD_TOKEN_FILE", "COORD_USER", "COORD_TLS_DIR", "COORD_CERT", "COORD_CERT_KEY"}
+	TrustVariables    = []string{"COORD_TLS_DIR", "COORD_CACERT"}
+)
+
+// Digest returns an element of Digests. A copy of the values would keep a token in the environment
+// of a program that has unset it.
+func Digest(getenv func(string) string, variables ...string) string {
+	h := sha256.New()
+	for _, name := range variables {
+		fmt.Fprintln(h, getenv(name))
+	}
+	return fmt.Sprintf("%.8x", h.Sum(nil))
 }
 
-// For returns the caller for a client with these endpoints and TLS files. It reports false unless
-// all endpoints are the command's. secure says that the client uses TLS also without files.
-func For(endpoints []string, own certs.ClientFiles, secure bool) (Caller, bool) {
-	c := Caller{User: os.Getenv(User), TokenFile: readable(TokenFile)}
+// Caller is what a program can use of the settings of its command. Each field may be empty.
+type Caller struct {
+	CA string
 
-	own = own.Resolved()
-	if own.CA == "" {
-		c.TLS.CA = readable(CA)
+	// These are empty if the program has its own identity, because it would get the rights of both.
+	Context, User    string
+	Token, TokenFile string // at most one is set
+	Cert, Key        string
+}
+
+// For returns the caller for a client with these endpoints. It reports false unless all of them are
+// the command's. secure says that the client has TLS settings, and ownIdentity that its flags or
+// options have credentials.
+func For(endpoints []string, secure, ownIdentity bool) (c Caller, ok bool) {
+	digests := append(strings.Split(os.Getenv(Digests), ","), "")
+	if digests[1] == Digest(os.Getenv, TrustVariables...) {
+		c.CA = readable(CA)
 	}
-	if own.Cert == "" && own.Key == "" && readable(Cert) != "" && readable(Key) == os.Getenv(Key) {
-		c.TLS.Cert, c.TLS.Key = os.Getenv(Cert), os.Getenv(Key)
+	if digests[0] == Digest(os.Getenv, IdentityVariables...) && !ownIdentity {
+		c.Context, c.User = os.Getenv(Context), os.Getenv(User)
+		c.TokenFile = readable(TokenFile)
+		if readable(Cert) != "" && readable(Key) == os.Getenv(Key) {
+			c.Cert, c.Key = os.Getenv(Cert), os.Getenv(Key)
+		}
 	}
 
-	secure = secure || cmp.Or(own, c.TLS) != certs.ClientFiles{}
-	if !endpoint.Covers(strings.Split(os.Getenv(Endpoints), ","), endpoints, secure) {
+	if !endpoint.Covers(strings.Split(os.Getenv(Endpoints), ","), endpoints, secure || c.CA != "" || c.Cert != "") {
 		return Caller{}, false
 	}
 
