@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/internal/cluster/peer"
+	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 )
@@ -34,6 +35,17 @@ func (x *node) seesAddressOf(other *node) {
 		seat := x.membership().Seat(other.cfg.Name)
 		return seat != nil && seat.Addr == other.addr
 	})
+}
+
+// checkpoint writes until a checkpoint has the present state. Without one, a member that restarts
+// alone has an empty state.
+func (x *node) checkpoint() {
+	x.c.t.Helper()
+	committed := x.Status().Committed
+	for i := range 2 * replica.CheckpointEvery {
+		x.create(fmt.Sprint("/filler", i))
+	}
+	x.c.until(x.cfg.Name+" has a checkpoint", func() bool { return x.Status().CheckpointIndex >= committed })
 }
 
 // becomeCopy stops the cluster, and makes a list of its first n members with new addresses. To the
@@ -87,6 +99,7 @@ func TestCopyStaysApart(t *testing.T) {
 	n1.plan(&op.SetMember{Name: "n4", Action: op.AddLearner})
 	n4.start()
 	n1.settled(4)
+	n1.checkpoint()
 	n5 := c.add()
 	dials := c.becomeCopy(3)
 
@@ -95,6 +108,7 @@ func TestCopyStaysApart(t *testing.T) {
 		n1.start()
 		n1.keepsDialling(n3, dials)
 	}
+	c.until("n1 says why it ignores the addresses", func() bool { return n1.log.has("this may be a copy") })
 	for range 2 { // with a majority, which changes the state
 		for _, x := range []*node{n1, n2} {
 			x.halt()
@@ -147,6 +161,7 @@ func TestCopyOfMemberWithWildcard(t *testing.T) {
 		seat := n1.membership().Seat("n1")
 		return seat != nil && seat.Addr == wildcard
 	})
+	n1.checkpoint()
 
 	dials := c.becomeCopy(3)
 	nameWildcard(c.list)

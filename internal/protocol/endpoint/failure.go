@@ -66,7 +66,7 @@ func (f Failure) Advice() string {
 	case TooOld:
 		return "use the command of the members' release until they are upgraded"
 	case Unauthenticated:
-		return "put a valid token into your token file, context or COORD_TOKEN, or set COORD_TLS_DIR to a client certificate; " + viaSocket
+		return "put a valid token into your token file or COORD_TOKEN, store it with coord contexts add, or set COORD_TLS_DIR to a client certificate; " + viaSocket
 	case NoSocket:
 		return "is the member running, and is this DATA_DIR/admin.sock? The socket moves with its directory, " +
 			"and only the member's user and root can use it"

@@ -111,7 +111,7 @@ var table = map[op.Code]Info{
 	op.Unauthenticated: {
 		Title: "The credentials are missing or wrong", Status: 401, Exit: 6, ZooKeeper: -115,
 		HTTP:    "Send Authorization: Bearer with a valid token, and for a session the Coord-Session-Secret that its creation answered.",
-		Command: "put a valid token into your token file, context or COORD_TOKEN, and for a session also set COORD_SESSION_SECRET; if all tokens are lost, use -e unix:DATA_DIR/admin.sock on a member's machine",
+		Command: "put a valid token into your token file or COORD_TOKEN, or store it with coord contexts add, and for a session also set COORD_SESSION_SECRET; if all tokens are lost, use -e unix:DATA_DIR/admin.sock on a member's machine",
 		Go:      "Check the credentials that WithBasicAuth, WithToken or WithTokenFile gives.",
 	},
 	op.Denied: {
