@@ -30,6 +30,7 @@ var settingSources = []struct{ name, before, flags string }{
 	{"typed context over variables", exportOther, "-c stored"},
 	{"typed context over COORD_CONTEXT", "export COORD_CONTEXT=other", "-c team"},
 	{"typed context with its own endpoint", exportOther, "-c team -e $HOME_CLUSTER"},
+	{"typed context over variables of its cluster", "export COORD_ENDPOINTS=$HOME_CLUSTER COORD_TOKEN_FILE=ops.token", "-c stored"},
 	{"typed context and a token file", "coord contexts use ops", "-c ops --token-file team.token"},
 	{"typed context beside a current one of that cluster", "coord contexts use ops", "-c stored"},
 	{"COORD_CONTEXT", "export COORD_CONTEXT=stored", ""},
@@ -251,6 +252,7 @@ func TestOtherCluster(t *testing.T) {
 	t.Parallel()
 	co, other := startCompany(t), openCluster(t)
 
+	const hook = "watch / -R --since 1 --once --exec "
 	const exported = "export COORD_ENDPOINTS=$HOME_CLUSTER COORD_CACERT=ca/ca.crt COORD_TOKEN_FILE=ops.token\n"
 	for _, c := range []struct{ script, want string }{
 		{exported + "coord -q -c other whoami -o json", `^WARNING: --context other overrides COORD_ENDPOINTS, COORD_TOKEN_FILE and COORD_CACERT\n.*got \[\]`},
@@ -259,7 +261,11 @@ func TestOtherCluster(t *testing.T) {
 		{"coord contexts use ops; COORD_TOKEN_FILE=ops.token coord -c other whoami -o json", `overrides COORD_TOKEN_FILE\n.*got \[\]`},
 		{"coord contexts use ops; coord -e $OTHER whoami -o json", `got \[\]`},
 		{"coord -c ops -e $OTHER,$HOME_CLUSTER contexts explain", `aren't sent(?s:.*)\ntoken +- +default`},
-		{"coord -c ops lock a -- env COORD_CONTEXT=other coord whoami -o json", `got \[\]`},
+		{"coord -c ops lock a -- env COORD_CONTEXT=other coord whoami", `^[^W]*user:ops`},
+		{"coord -c ops " + hook + "env COORD_CONTEXT=other coord whoami -o json", `got \[\]`},
+		{"coord contexts use team; cp ops.token copy; coord -e $HOME_CLUSTER --token-file copy " + hook + "sh -c 'rm copy; coord whoami'", `user:team`},
+		{"COORD_TOKEN=$(cat team.token) coord -c stored lock f -- sh -c 'echo ${#COORD_TOKEN}'", `^49\n$`},
+		{"coord -c ops --token-file <(cat team.token) get /none || true", `see: coord ls / --endpoints \S+ --tls-dir \S+\n`},
 		{"coord -c ops lock b -- coord -c other whoami -o json", `got \[\]`},
 		{"coord contexts use ops; COORD_CONTEXT=team coord lock c -- env -u COORD_ENDPOINTS coord whoami", `user:team`},
 		{exported + "coord lock d -- env COORD_CONTEXT=other coord whoami", `user:ops`},
@@ -269,7 +275,7 @@ func TestOtherCluster(t *testing.T) {
 		{"coord contexts use ops; coord -e $HOME_CLUSTER --tls-dir client whoami -o json", `"identities":\[(\{"scheme":"(x509|ip|world)","id":"[^"]*"\},?)+\]`},
 		{"cp ops.token gone; coord contexts add other -e $OTHER --token-file gone; rm gone; coord -e $OTHER whoami -o json", `isn't used.*\n.*got \[\]`},
 		{"COORD_CONTEXT=team coord rm a/b || true", `see: coord rm /a/b --context team\n`},
-		{"XDG_CONFIG_HOME=/none COORD_DATA_DIR=$(dirname ${SOCKET#unix:}) coord watch / -R --since 1 --once --exec sh -c 'echo [$COORD_ENDPOINTS]'", `\[\]`},
+		{"XDG_CONFIG_HOME=/none COORD_DATA_DIR=$(dirname ${SOCKET#unix:}) coord " + hook + "sh -c 'echo [$COORD_ENDPOINTS]'", `\[\]`},
 		{"COORD_TOKEN=$(cat ops.token) coord contexts add new -e $OTHER", `^context new has a copy of the token in COORD_TOKEN\n$`},
 		{"coord __complete get -c ''; coord __complete contexts use ''", `^(bare\nops\nother\nstored\nteam\n:4\n.*\n){2}$`},
 	} {

@@ -25,10 +25,11 @@ func (g *Globals) serviceFlags(typed bool) (flags []string) {
 		}
 	}
 
-	// As a flag, the context would override a secret of the environment, which has no flag itself.
+	// A secret from a variable or a pipe can't be named. The context would then put its own account,
+	// which may have more rights, in the place of the reader's secret.
 	storesPassword := g.inContext != nil && g.inContext.Password != ""
-	secretVariable := g.from["token"] == byVariable || (g.from["password"] == byVariable && storesPassword)
-	namesContext := (g.inContext != nil || g.from["context"] == byFlag) && !secretVariable
+	unnamed := g.from["token"] == byVariable || !outer.Lasting(g.tokenFile) || (g.from["password"] == byVariable && storesPassword)
+	namesContext := (g.inContext != nil || g.from["context"] == byFlag) && !unnamed
 
 	switch from := g.from["endpoints"]; {
 	case from == byDefault:
@@ -170,7 +171,7 @@ func (a *Invocation) Again(flag string, value ...string) string {
 // AdviseCorrection makes the corrected command line the next step of an error that has one. Such
 // an error comes from the check of the arguments, so the settings may not have been read yet.
 func (g *Globals) AdviseCorrection(c *cobra.Command, e *Error) {
-	if e.corrected != nil && (g.root != nil || g.Prepare(c) == nil) {
+	if e.corrected != nil && (g.root != nil || g.readSettings(c) == nil) {
 		e.Next = cmp.Or(g.retype(c, e.corrected), e.Next)
 	}
 }

@@ -28,8 +28,8 @@ A command takes its cluster and its caller from the first of these that has them
   1. flags, such as --endpoints and --token-file
   2. the context of --context
   3. variables, such as COORD_ENDPOINTS and COORD_TOKEN
-  4. the context of COORD_CONTEXT
-  5. the command that runs this one, such as coord lock
+  4. the command that runs this one, such as coord lock
+  5. the context of COORD_CONTEXT
   6. the current context
   7. the socket admin.sock in COORD_DATA_DIR, if a member listens there and no credentials are set
   8. ` + endpoint.Default.String() + `

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
+	"github.com/coord-kv/coord/internal/protocol/outer"
 	"github.com/coord-kv/coord/internal/server/config"
 )
 
@@ -38,7 +39,7 @@ func (g *Globals) overrideVariables(all *contexts, cx aContext) (names []string)
 		delete(g.from, "endpoints")
 		if !endpoint.Covers(cx.Endpoints, meant, secure) {
 			name := "COORD_ENDPOINTS"
-			if outerContextDigest() != "" {
+			if os.Getenv("COORD_ENDPOINTS") == os.Getenv(outer.Endpoints) {
 				name += " (from the outer command)"
 			}
 			names = append(names, name)
@@ -57,12 +58,17 @@ func (g *Globals) overrideVariables(all *contexts, cx aContext) (names []string)
 			continue
 		}
 
-		g.overridden = append(g.overridden, name)
+		// For the same cluster, a program may still need the variable. The context's copy overrides
+		// it there, except for a password.
+		differs := variableDiffers(cx, name)
+		if differs && (elsewhere || name == "password") {
+			g.withheld = append(g.withheld, name)
+		}
 		if g.from[name] == byVariable {
-			if !cx.agrees(name, *g.setting(name)) {
+			g.forget(name)
+			if differs {
 				names = append(names, config.EnvName(name))
 			}
-			g.forget(name)
 		}
 	}
 	return names
@@ -79,11 +85,30 @@ func overridingVariables(name string, cx aContext) (names []string) {
 	}
 
 	for _, setting := range callerSettings {
-		value, _ := userfile.Path(os.Getenv(config.EnvName(setting))) // a command reports the error
 		completes := setting == "password" && cx.Password == ""
-		if cx.hasGroupOf(setting) && value != "" && !completes && !cx.agrees(setting, value) {
+		if cx.hasGroupOf(setting) && !completes && variableDiffers(cx, setting) {
 			names = append(names, config.EnvName(setting))
 		}
 	}
 	return names
+}
+
+// variableDiffers reports whether the variable of one of callerSettings is set, and says something
+// else than the context.
+func variableDiffers(cx aContext, setting string) bool {
+	value := os.Getenv(config.EnvName(setting))
+	switch {
+	case value == "":
+		return false
+	case setting == "user", setting == "password":
+		return value != cx.setting(setting)
+	case setting == "token":
+		token, _ := readToken(cx.TokenFile) // a command that needs the file reports the error
+		return envToken() != cmp.Or(token, cx.Token)
+	}
+
+	files := cx.tlsFiles().Resolved()
+	own := map[string]string{"cacert": files.CA, "cert": files.Cert, "cert-key": files.Key}[setting]
+	path, _ := userfile.Path(value) // so does one that needs this
+	return absolute(path) != cmp.Or(own, cx.setting(setting))
 }

@@ -11,15 +11,35 @@ import (
 	"github.com/coord-kv/coord/internal/server/config"
 )
 
-// StartProgram starts a program with the cluster and the caller of this command. All commands start
-// their programs here. c.Env has precedence, except for the endpoints.
+// StartProgram starts a program with the cluster and the caller of this command. c.Env has
+// precedence, except for the endpoints.
 func (g *Globals) StartProgram(c child.Command) (*child.Process, error) {
+	return g.start(c, g.callerVariables())
+}
+
+// StartHook is StartProgram for a program that needs no session of this command. Those of
+// release 0.10 found their cluster themselves, and two ways of that must keep working.
+func (g *Globals) StartHook(c child.Command) (*child.Process, error) {
+	// The program finds the socket too, unless it has credentials, or a library that can't use it.
+	if g.from["endpoints"] == byDataDir {
+		return child.Start(c)
+	}
+
+	// If the program sets COORD_CONTEXT, that must win over the endpoints that this command adds.
+	variables := g.callerVariables()
+	if os.Getenv("COORD_ENDPOINTS") == "" || hookContextDigest() != "" {
+		variables[outer.Digests] += "," + outer.Digest(getenvWith(variables), "COORD_CONTEXT")
+	}
+	return g.start(c, variables)
+}
+
+func (g *Globals) start(c child.Command, variables map[string]string) (*child.Process, error) {
 	if token := g.tokenWithoutFile(); token != "" {
 		c.Secrets = append(c.Secrets, child.Secret{Variable: outer.TokenFile, Data: []byte(token + "\n")})
 	}
 
 	var env []string
-	for name, value := range g.callerVariables() {
+	for name, value := range variables {
 		if value != os.Getenv(name) {
 			env = append(env, name+"="+value)
 		}
@@ -30,13 +50,10 @@ func (g *Globals) StartProgram(c child.Command) (*child.Process, error) {
 	return child.Start(c)
 }
 
-// FoundSocket reports whether the endpoint is the socket that COORD_DATA_DIR leads to.
-func (g *Globals) FoundSocket() bool { return g.from["endpoints"] == byDataDir }
-
 // callerVariables returns the variables that give a program the caller of this command.
 //
 // The user's own variables stay as they are, because a job under su or for another cluster may need
-// them. Only those that a typed context has overridden go: they belong to another cluster.
+// them. Only those go that belong to another cluster than a typed context.
 func (g *Globals) callerVariables() map[string]string {
 	files := g.tls.files.Resolved()
 	env := map[string]string{
@@ -55,29 +72,31 @@ func (g *Globals) callerVariables() map[string]string {
 		env[outer.TokenFile] = absolute(g.tokenFile)
 	}
 
-	for _, name := range g.overridden {
+	for _, name := range g.withheld {
 		env[config.EnvName(name)] = ""
 	}
 	if g.from["context"] == byFlag && os.Getenv("COORD_CONTEXT") != "" {
 		env["COORD_CONTEXT"] = g.context
 	}
 
-	getenv := func(name string) string {
-		if value, ok := env[name]; ok {
+	getenv := getenvWith(env)
+	env[outer.Digests] = outer.Digest(getenv, outer.IdentityVariables...) + "," + outer.Digest(getenv, outer.TrustVariables...)
+	return env
+}
+
+// getenvWith returns a function that reads the environment as it is with these variables.
+func getenvWith(variables map[string]string) func(string) string {
+	return func(name string) string {
+		if value, ok := variables[name]; ok {
 			return value
 		}
 		return os.Getenv(name)
 	}
-	env[outer.Digests] = outer.Digest(getenv, outer.IdentityVariables...) + "," + outer.Digest(getenv, outer.TrustVariables...)
-	if os.Getenv("COORD_ENDPOINTS") == "" || outerContextDigest() != "" {
-		env[outer.Digests] += "," + outer.Digest(getenv, "COORD_CONTEXT")
-	}
-	return env
 }
 
-// outerContextDigest returns the digest of COORD_CONTEXT as the program got it. It returns "" unless
-// COORD_ENDPOINTS is set only because an outer command has set it.
-func outerContextDigest() string {
+// hookContextDigest returns the digest of COORD_CONTEXT as the program of StartHook got it. It
+// returns "" unless COORD_ENDPOINTS is set only because StartHook has set it.
+func hookContextDigest() string {
 	digests := strings.Split(os.Getenv(outer.Digests), ",")
 	if len(digests) < 3 || os.Getenv("COORD_ENDPOINTS") != os.Getenv(outer.Endpoints) {
 		return ""

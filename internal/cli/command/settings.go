@@ -86,6 +86,8 @@ func (g *Globals) readSettings(c *cobra.Command) error {
 		g.token, g.tokenFile = "", ""
 		g.newToken = nil
 	}
+
+	g.root, g.givenEndpoints = c.Root(), shownEndpoints(g.Endpoints)
 	return nil
 }
 
@@ -124,8 +126,7 @@ func (g *Globals) forget(name string) {
 
 // readContext applies the context of the command, or else the settings of an outer command.
 func (g *Globals) readContext() error {
-	// A program that sets COORD_CONTEXT gets that context, as it would without the outer command.
-	digest := outerContextDigest()
+	digest := hookContextDigest() // see StartHook
 	chosen := g.from["context"] == byVariable && digest != "" && digest != outer.Digest(os.Getenv, "COORD_CONTEXT")
 	if chosen && g.from["endpoints"] == byVariable {
 		delete(g.from, "endpoints")
@@ -220,8 +221,9 @@ func (g *Globals) takeCredentials(cx aContext) {
 	}
 }
 
-// applyOuter takes the caller of an outer command, if there is one with these endpoints. No other
-// context has a say then, because it may have the same endpoints and another account.
+// applyOuter takes the caller of an outer command, if there is one with these endpoints. It reports
+// whether that settles the identity. No other context has a say then, because it may have the same
+// endpoints and another account. A job under su that can't read the files still has its own.
 func (g *Globals) applyOuter(all *contexts) bool {
 	typed := func(name string) bool { return g.from[name] == byFlag }
 	caller, ok := outer.For(g.Endpoints, g.hasTLS(), slices.ContainsFunc([]string{"user", "token-file", "tls-dir", "cert"}, typed))
@@ -245,6 +247,11 @@ func (g *Globals) applyOuter(all *contexts) bool {
 	if cx, ok := all.Contexts[caller.Context]; ok && endpoint.Covers(cx.Endpoints, g.Endpoints, g.hasTLS()) && cx.usable() {
 		g.context, g.from["context"] = caller.Context, byOuter
 		g.inContext = &cx
+		if cx.hasCredentials() {
+			for _, name := range []string{"user", "token", "token-file"} {
+				g.forget(name)
+			}
+		}
 		g.takeCredentials(cx)
 		return true
 	}
@@ -256,7 +263,7 @@ func (g *Globals) applyOuter(all *contexts) bool {
 		replace("token", caller.Token)
 		replace("token-file", caller.TokenFile)
 	}
-	return true
+	return caller.Whole
 }
 
 // HasCluster reports whether a command without flags may have another endpoint than the default.

@@ -57,6 +57,8 @@ type Caller struct {
 	Context, User    string
 	Token, TokenFile string // at most one is set
 	Cert, Key        string
+
+	Whole bool // these are the command's whole identity, even if they are empty
 }
 
 // For returns the caller for a client with these endpoints. It reports false unless all of them are
@@ -73,6 +75,7 @@ func For(endpoints []string, secure, ownIdentity bool) (c Caller, ok bool) {
 		if readable(Cert) != "" && readable(Key) == os.Getenv(Key) {
 			c.Cert, c.Key = os.Getenv(Cert), os.Getenv(Key)
 		}
+		c.Whole = c.TokenFile == os.Getenv(TokenFile) && c.Cert == os.Getenv(Cert)
 	}
 
 	if !endpoint.Covers(strings.Split(os.Getenv(Endpoints), ","), endpoints, secure || c.CA != "" || c.Cert != "") {
