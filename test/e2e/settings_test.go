@@ -221,6 +221,18 @@ func TestSettings(t *testing.T) {
 	})
 
 	t.Run("nested command", func(t *testing.T) { co.expectClient(t, `sh -c 'coord whoami -o json ${1:+-e $1}' sh`) })
+	t.Run("context of a job that may not read the token", func(t *testing.T) {
+		job := "coord whoami"
+		if os.Geteuid() == 0 {
+			testenv.NeedPrograms(t, "setpriv")
+			job = "setpriv --bounding-set=-dac_override,-dac_read_search " + job
+		}
+		out := co.must(t, forbiddenCluster(t), `coord contexts use team; cp ops.token $NAME
+			coord -c bare --token-file $NAME lock $NAME -- sh -c 'chmod 0 $NAME; `+job+"'")
+		if !strings.Contains(out, "user:team") {
+			t.Errorf("got\n%s\nwant the account team", out)
+		}
+	})
 	t.Run("Go", func(t *testing.T) {
 		program := filepath.Join(t.TempDir(), "whoami")
 		if err := testenv.Build("test/e2e/testdata/whoami", program); err != nil {
@@ -263,9 +275,11 @@ func TestOtherCluster(t *testing.T) {
 		{"coord -c ops -e $OTHER,$HOME_CLUSTER contexts explain", `aren't sent(?s:.*)\ntoken +- +default`},
 		{"coord -c ops lock a -- env COORD_CONTEXT=other coord whoami", `^[^W]*user:ops`},
 		{"coord -c ops " + hook + "env COORD_CONTEXT=other coord whoami -o json", `got \[\]`},
-		{"coord contexts use team; cp ops.token copy; coord -e $HOME_CLUSTER --token-file copy " + hook + "sh -c 'rm copy; coord whoami'", `user:team`},
+		{"coord contexts use ops; cp team.token copy; coord -c bare --token-file copy lock g -- sh -c 'rm copy; coord get /' || true", `unauthenticated`},
+		{"coord contexts use team; coord " + hook + "env COORD_TLS_DIR=ca coord whoami", `user:team`},
+		{exported + "COORD_TLS_DIR=client coord -c team lock h -- coord whoami -o json", `^WARNING.*\n[^C]*"user:team"[^C]*$`},
 		{"COORD_TOKEN=$(cat team.token) coord -c stored lock f -- sh -c 'echo ${#COORD_TOKEN}'", `^49\n$`},
-		{"coord -c ops --token-file <(cat team.token) get /none || true", `see: coord ls / --endpoints \S+ --tls-dir \S+\n`},
+		{"coord -c ops --token-file <(cat team.token) get /none || true", `see: coord ls / --context ops --token-file TOKEN_FILE\n`},
 		{"coord -c ops lock b -- coord -c other whoami -o json", `got \[\]`},
 		{"coord contexts use ops; COORD_CONTEXT=team coord lock c -- env -u COORD_ENDPOINTS coord whoami", `user:team`},
 		{exported + "coord lock d -- env COORD_CONTEXT=other coord whoami", `user:ops`},
@@ -324,9 +338,10 @@ func TestAdviceKeepsSettings(t *testing.T) {
 			}
 
 			// A token without a file has no flag, so the reader must have it.
-			if strings.Contains(source.name, "token variable") || strings.Contains(source.name, "pipe") {
+			if strings.Contains(source.name, "token variable") {
 				advice = "export COORD_TOKEN=$(cat team.token)\n" + advice
 			}
+			advice = strings.Replace(advice, " TOKEN_FILE", " team.token", 1)
 			if out := co.must(t, other, advice); !strings.Contains(out, "deleted, 2 nodes") {
 				t.Errorf("%s\nprinted\n%s\nwant a deletion", advice, out)
 			}

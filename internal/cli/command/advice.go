@@ -25,10 +25,10 @@ func (g *Globals) serviceFlags(typed bool) (flags []string) {
 		}
 	}
 
-	// A secret from a variable or a pipe can't be named. The context would then put its own account,
-	// which may have more rights, in the place of the reader's secret.
+	// A secret from a variable can't be named. The context would then put its own account, which may
+	// have more rights, in the place of the reader's secret.
 	storesPassword := g.inContext != nil && g.inContext.Password != ""
-	unnamed := g.from["token"] == byVariable || !outer.Lasting(g.tokenFile) || (g.from["password"] == byVariable && storesPassword)
+	unnamed := g.from["token"] == byVariable || (g.from["password"] == byVariable && storesPassword)
 	namesContext := (g.inContext != nil || g.from["context"] == byFlag) && !unnamed
 
 	switch from := g.from["endpoints"]; {
@@ -44,6 +44,8 @@ func (g *Globals) serviceFlags(typed bool) (flags []string) {
 	for _, name := range callerSettings {
 		value, from := *g.setting(name), g.from[name]
 		switch {
+		case name == "token" && from == byOuter, name == "token-file" && !outer.Lasting(value):
+			add("token-file", "TOKEN_FILE") // that file is gone; without the flag, a context could step in
 		case value == "", name == "password", name == "token", !outer.Lasting(value):
 		case from == byContext && namesContext, from != byFlag && g.usesSocket():
 		case from == byVariable && name != "user": // cron's directory isn't the reader's

@@ -2,10 +2,12 @@ package command
 
 import (
 	"cmp"
+	"crypto/x509"
 	"os"
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/base/certs"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/outer"
@@ -58,10 +60,9 @@ func (g *Globals) overrideVariables(all *contexts, cx aContext) (names []string)
 			continue
 		}
 
-		// For the same cluster, a program may still need the variable. The context's copy overrides
-		// it there, except for a password.
+		// A variable that agrees stays, because a job under su may have nothing else.
 		differs := variableDiffers(cx, name)
-		if differs && (elsewhere || name == "password") {
+		if differs {
 			g.withheld = append(g.withheld, name)
 		}
 		if g.from[name] == byVariable {
@@ -110,5 +111,11 @@ func variableDiffers(cx aContext, setting string) bool {
 	files := cx.tlsFiles().Resolved()
 	own := map[string]string{"cacert": files.CA, "cert": files.Cert, "cert-key": files.Key}[setting]
 	path, _ := userfile.Path(value) // so does one that needs this
-	return absolute(path) != cmp.Or(own, cx.setting(setting))
+	return absolute(path) != cmp.Or(own, cx.setting(setting)) && (setting != "cacert" || !sameCAs(path, own))
+}
+
+func sameCAs(a, b string) bool {
+	first, errA := certs.ReadCertificates(a)
+	second, errB := certs.ReadCertificates(b)
+	return errA == nil && errB == nil && slices.EqualFunc(first, second, (*x509.Certificate).Equal)
 }

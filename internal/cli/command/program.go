@@ -53,7 +53,7 @@ func (g *Globals) start(c child.Command, variables map[string]string) (*child.Pr
 // callerVariables returns the variables that give a program the caller of this command.
 //
 // The user's own variables stay as they are, because a job under su or for another cluster may need
-// them. Only those go that belong to another cluster than a typed context.
+// them. Only those go that a typed context has overridden.
 func (g *Globals) callerVariables() map[string]string {
 	files := g.tls.files.Resolved()
 	env := map[string]string{

@@ -222,8 +222,8 @@ func (g *Globals) takeCredentials(cx aContext) {
 }
 
 // applyOuter takes the caller of an outer command, if there is one with these endpoints. It reports
-// whether that settles the identity. No other context has a say then, because it may have the same
-// endpoints and another account. A job under su that can't read the files still has its own.
+// whether that settles the identity. It usually does, because the current context may have the same
+// endpoints and an account with more rights.
 func (g *Globals) applyOuter(all *contexts) bool {
 	typed := func(name string) bool { return g.from[name] == byFlag }
 	caller, ok := outer.For(g.Endpoints, g.hasTLS(), slices.ContainsFunc([]string{"user", "token-file", "tls-dir", "cert"}, typed))
@@ -263,7 +263,10 @@ func (g *Globals) applyOuter(all *contexts) bool {
 		replace("token", caller.Token)
 		replace("token-file", caller.TokenFile)
 	}
-	return caller.Whole
+
+	// Another user has contexts of their own, and the command's context has no more rights than it.
+	sameContext := all.Current != "" && all.Current == os.Getenv(outer.Context) && g.from["context"] == byDefault
+	return !caller.Denied && !sameContext
 }
 
 // HasCluster reports whether a command without flags may have another endpoint than the default.

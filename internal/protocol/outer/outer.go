@@ -8,8 +8,11 @@
 package outer
 
 import (
+	"cmp"
 	"crypto/sha256"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"strings"
 
@@ -58,7 +61,7 @@ type Caller struct {
 	Token, TokenFile string // at most one is set
 	Cert, Key        string
 
-	Whole bool // these are the command's whole identity, even if they are empty
+	Denied bool // this user may not read the command's token or key, as under su
 }
 
 // For returns the caller for a client with these endpoints. It reports false unless all of them are
@@ -75,7 +78,7 @@ func For(endpoints []string, secure, ownIdentity bool) (c Caller, ok bool) {
 		if readable(Cert) != "" && readable(Key) == os.Getenv(Key) {
 			c.Cert, c.Key = os.Getenv(Cert), os.Getenv(Key)
 		}
-		c.Whole = c.TokenFile == os.Getenv(TokenFile) && c.Cert == os.Getenv(Cert)
+		c.Denied = denied(TokenFile) || denied(Cert) || denied(Key)
 	}
 
 	if !endpoint.Covers(strings.Split(os.Getenv(Endpoints), ","), endpoints, secure || c.CA != "" || c.Cert != "") {
@@ -101,15 +104,22 @@ func Lasting(path string) bool {
 
 // readable returns the file that a variable names, or "" if this process can't read it.
 func readable(variable string) string {
-	path := os.Getenv(variable)
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // opening a pipe would block
+	if tryToOpen(os.Getenv(variable)) != nil {
 		return ""
+	}
+	return os.Getenv(variable)
+}
+
+func denied(variable string) bool { return errors.Is(tryToOpen(os.Getenv(variable)), fs.ErrPermission) }
+
+func tryToOpen(path string) error {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // opening a pipe would block
+		return cmp.Or(err, fs.ErrInvalid)
 	}
 
 	f, err := os.Open(path)
 	if err != nil {
-		return ""
+		return err
 	}
-	f.Close()
-	return path
+	return f.Close()
 }
