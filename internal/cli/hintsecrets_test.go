@@ -26,3 +26,11 @@ func TestHintsHaveNoCredentials(t *testing.T) {
 		}
 	}
 }
+
+// The token file is read before the user's name is checked.
+func TestAdviceHasNoPassword(t *testing.T) {
+	r := execute(t.Context(), "", "get", "/a", "--user", "ann:SECRET", "--token-file", "missing")
+	if !strings.Contains(r.err, "contexts explain") || strings.Contains(r.err, "SECRET") {
+		t.Errorf("got\n%swant advice without the password", r.err)
+	}
+}

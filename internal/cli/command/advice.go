@@ -47,6 +47,7 @@ func (g *Globals) serviceFlags(typed bool) (flags []string) {
 		case name == "token" && from == byOuter, name == "token-file" && !outer.Lasting(value):
 			add("token-file", "TOKEN_FILE") // that file is gone; without the flag, a context could step in
 		case value == "", name == "password", name == "token", !outer.Lasting(value):
+		case name == "user" && checkUser(value) != nil: // it has a password
 		case from == byContext && namesContext, from != byFlag && g.usesSocket():
 		case from == byVariable && name != "user": // cron's directory isn't the reader's
 			add(name, absolute(value))
@@ -173,8 +174,12 @@ func (a *Invocation) Again(flag string, value ...string) string {
 // AdviseCorrection makes the corrected command line the next step of an error that has one. Such
 // an error comes from the check of the arguments, so the settings may not have been read yet.
 func (g *Globals) AdviseCorrection(c *cobra.Command, e *Error) {
-	if e.corrected != nil && (g.root != nil || g.readSettings(c) == nil) {
+	switch {
+	case e.corrected == nil:
+	case g.root != nil || g.readSettings(c) == nil:
 		e.Next = cmp.Or(g.retype(c, e.corrected), e.Next)
+	default: // the corrected command will report that error
+		e.Next = cmp.Or(e.corrected.command(), e.Next)
 	}
 }
 
