@@ -336,8 +336,8 @@ func (c *Cluster) list() []peer.Member {
 	return list
 }
 
-// kill stops the member. It first closes its disk and connections, so that nothing that the member still does has an
-// effect.
+// kill stops the member. It first closes its connections and disk, so that nothing that the member still does has an
+// effect. In the other order, it could answer clients with the errors that its dead disk causes.
 func (n *node) kill() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -346,7 +346,6 @@ func (n *node) kill() {
 		return
 	}
 	close(l.dying)
-	n.fs.Kill()
 	for _, p := range [...]*port{n.clients, n.peers} {
 		p.mu.Lock()
 		d := p.listener
@@ -356,6 +355,7 @@ func (n *node) kill() {
 		}
 	}
 	n.c.net.breakAll(n.index)
+	n.fs.Kill()
 	l.cancel()
 	l.tasks.Wait()
 	n.c.net.breakAll(n.index)
