@@ -121,24 +121,28 @@ func (g *Globals) AdviseIn(text string) string {
 }
 
 // advised returns the command that words begin with, or nil if that doesn't use a cluster.
-func (g *Globals) advised(words []string) *cobra.Command {
-	if g.root == nil || slices.Contains(words, "--help") {
+func (g *Globals) advised(words []string) (c *cobra.Command) {
+	if slices.Contains(words, "--help") {
 		return nil
 	}
 
-	c := g.root
-	for _, word := range words[1:] {
-		i := slices.IndexFunc(c.Commands(), func(sub *cobra.Command) bool { return sub.Name() == word })
-		if i < 0 {
-			break
-		}
-		c = c.Commands()[i]
+	for n := 2; n <= len(words) && g.commands[strings.Join(words[:n], " ")] != nil; n++ {
+		c = g.commands[strings.Join(words[:n], " ")]
 	}
-
-	if f := c.Flags().Lookup("endpoints"); c == g.root || f == nil || !IsGlobal(f) {
+	if c == nil || c.Flags().Lookup("endpoints") == nil || !IsGlobal(c.Flags().Lookup("endpoints")) {
 		return nil
 	}
 	return c
+}
+
+// indexCommands adds the commands below c to all. Advice may come from any goroutine, so it can't
+// walk the tree itself: cobra sorts commands and creates sets of flags when they are first read.
+func indexCommands(all map[string]*cobra.Command, c *cobra.Command) {
+	for _, sub := range c.Commands() {
+		sub.Flags()
+		all[sub.CommandPath()] = sub
+		indexCommands(all, sub)
+	}
 }
 
 // takesFlags reports whether the flags keep their meaning after the name of c. A --token-file of
@@ -176,7 +180,7 @@ func (a *Invocation) Again(flag string, value ...string) string {
 func (g *Globals) AdviseCorrection(c *cobra.Command, e *Error) {
 	switch {
 	case e.corrected == nil:
-	case g.root != nil || g.readSettings(c) == nil:
+	case g.commands != nil || g.readSettings(c) == nil:
 		e.Next = cmp.Or(g.retype(c, e.corrected), e.Next)
 	default: // the corrected command will report that error
 		e.Next = cmp.Or(e.corrected.command(), e.Next)

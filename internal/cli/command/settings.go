@@ -87,7 +87,8 @@ func (g *Globals) readSettings(c *cobra.Command) error {
 		g.newToken = nil
 	}
 
-	g.root, g.givenEndpoints = c.Root(), shownEndpoints(g.Endpoints)
+	g.commands, g.givenEndpoints = map[string]*cobra.Command{}, shownEndpoints(g.Endpoints)
+	indexCommands(g.commands, c.Root())
 	return nil
 }
 
