@@ -232,6 +232,21 @@ func TestSetQuotaWarns(t *testing.T) {
 	}
 }
 
+// A client chooses the path, and in fish a backslash inside quotes could end them.
+func TestSetQuotaQuotesPath(t *testing.T) {
+	const node = `/zookeeper/quota/a\'b/zookeeper_limits`
+	var log bytes.Buffer
+	run(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) }, func(w *world) {
+		w.admin(&op.Create{Path: node, Parents: true})
+		w.connect().call(jute.OK, jute.OpSetData, set(node, []byte("count=2,bytes=-1")))
+	})
+
+	want := strings.ReplaceAll(`coord quotas set '/a'\\''\''b' `, `\`, `\\`) // the log doubles backslashes
+	if !strings.Contains(log.String(), want) {
+		t.Errorf("the log is %s, want it to contain %s", &log, want)
+	}
+}
+
 // TestMultiThatFitsTheFrame: whatever its operations, no other limit refuses it. data_bytes raises them all.
 func TestMultiThatFitsTheFrame(t *testing.T) {
 	testenv.Long(t)
