@@ -76,7 +76,7 @@ var (
 		Method: "POST", Path: "/v1/queues/{id}/items/{item}/set-aside", ID: "setItemAside", Headers: WritingOnce,
 		Summary: "Move an item to the failed items, even if a consumer has it",
 		Detail: "This is force, like breaking a lock: the consumer is told to stop and can't acknowledge the item, but may continue " +
-			"for a moment. If the delivery with `token` has ended and the item is still in the queue, the error is `not_holder`. " +
+			"for a moment. With `token`, only that delivery is ended. If the item waits again or has another consumer, the error is `not_holder`. " +
 			"If the queue has too many failed items, the error is `quota_exceeded`.",
 		Answer: "The item is among the failed items, with its data.",
 	})

@@ -170,6 +170,15 @@ func (co *company) expectClient(t *testing.T, program string) {
 		}
 	})
 
+	t.Run("client certificate", func(t *testing.T) {
+		const lock = "coord -e $HOME_CLUSTER --tls-dir client --token-file team.token lock $NAME -- "
+		if out := co.must(t, forbiddenCluster(t), lock+"env -C / "+program); !strings.Contains(out, "CN=ops") {
+			t.Errorf("got\n%s\nwant the command's certificate", out)
+		}
+		if out := co.must(t, forbiddenCluster(t), lock+"env COORD_TOKEN_FILE=team.token "+program); strings.Contains(out, "CN=ops") {
+			t.Errorf("got\n%s\nwant only the program's own token", out)
+		}
+	})
 	t.Run("no token", func(t *testing.T) {
 		out := co.must(t, forbiddenCluster(t), "COORD_TOKEN_FILE=ops.token coord -e $HOME_CLUSTER --tls-dir ca lock $NAME -- env -u COORD_TOKEN_FILE "+program)
 		if !strings.Contains(out, `"principal"`) || strings.Contains(out, `"id":"ops"`) {

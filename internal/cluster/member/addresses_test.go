@@ -80,7 +80,8 @@ func (c *cluster) becomeCopy(n int) *lines {
 	return dials
 }
 
-// keepsDialling waits for so many dials of an absent member that x has tried all its addresses.
+// keepsDialling waits until x has dialled an absent member several times. By then, x has tried
+// each address that it has for that member.
 func (x *node) keepsDialling(absent *node, dials *lines) {
 	x.c.t.Helper()
 	line := fmt.Sprintln(x.cfg.Name, absent.addr)

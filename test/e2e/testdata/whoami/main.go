@@ -1,5 +1,5 @@
-// Whoami prints the identities of a Go client that takes its settings from the environment. Its
-// arguments are endpoints.
+// Command whoami prints the identities of a Go client that takes its settings from the environment.
+// Its arguments are endpoints.
 package main
 
 import (
