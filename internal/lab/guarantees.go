@@ -51,8 +51,9 @@ var models = []guarantee{{
 	Cost:    positionCost, position: func(c *client) op.Zxid { return c.wrote },
 }, {
 	ID: "monotonic-reads", Name: "Monotonic reads", check: check.MonotonicReads, Breach: "older than the last read",
-	Promise: "A client never reads an older value after a newer value. Writes of different clients count in any order.",
-	Cost:    positionCost, position: func(c *client) op.Zxid { return c.read },
+	Promise: "A client never reads an older value after a newer value. " +
+		"Writes of different clients count in any order, so “older” needn't mean a lower zxid.",
+	Cost: positionCost, position: func(c *client) op.Zxid { return c.read },
 }, {
 	ID: "bounded", Name: "Bounded, 2 s", check: check.BoundedStaleness(bound), Breach: "stale for more than 2 s",
 	Promise: "A read sees every write that was acknowledged more than 2 s before it.",

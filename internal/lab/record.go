@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +22,7 @@ import (
 //	message         a message arrives or is lost: kind, member, to, sent, lost
 //	member, client  a role or a fault changes: member, client, role, link, process, clock, command
 //	violation       a guarantee breaks for the first time: model, by, text
+//	remark          only another order of the writes keeps a model: model, text (empty to retract)
 type Event struct {
 	N    int     `json:"n"` // from 1
 	T    float64 `json:"t"` // since the start; all times are in milliseconds
@@ -65,6 +67,7 @@ type record struct {
 	grown    chan struct{} // closed when there is a new event
 	ops      []*check.Operation
 	broken   map[string]bool
+	remarks  map[string]string // the latest of each guarantee
 	members  map[string]cluster.State
 	messages map[cluster.Message]bool
 	waiting  map[string]string // the member of each client's read that may need a ReadIndex round, by ID
@@ -73,7 +76,7 @@ type record struct {
 func newRecord(guarantees []guarantee) *record {
 	return &record{
 		guarantees: guarantees, grown: make(chan struct{}), broken: map[string]bool{}, members: map[string]cluster.State{},
-		messages: map[cluster.Message]bool{}, waiting: map[string]string{},
+		messages: map[cluster.Message]bool{}, waiting: map[string]string{}, remarks: map[string]string{},
 	}
 }
 
@@ -155,15 +158,21 @@ func (r *record) message(m cluster.Message) {
 	r.append(Event{Type: "message", Kind: m.Kind, Member: m.From, To: m.To, Sent: millis(m.Sent.Sub(r.began)), Lost: m.Lost})
 }
 
-// judge records the first violation of each guarantee. It needs r.mu.
+// judge records the first violation of each guarantee, and until then each change of its remark.
+// It needs r.mu.
 func (r *record) judge() {
 	for _, g := range r.guarantees {
 		if r.broken[g.ID] {
 			continue
 		}
-		if v := g.check(r.ops); v != nil {
+
+		switch v := cmp.Or(g.check(r.ops), &check.Violation{Kept: true}); {
+		case !v.Kept:
 			r.broken[g.ID] = true
 			r.append(Event{Type: "violation", Model: g.ID, By: []string{v.First.ID, v.Second.ID}, Text: v.Why})
+		case v.Why != r.remarks[g.ID]:
+			r.remarks[g.ID] = v.Why
+			r.append(Event{Type: "remark", Model: g.ID, Text: v.Why})
 		}
 	}
 }

@@ -3,6 +3,7 @@ package lab
 import (
 	"encoding/json"
 	"flag"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -206,6 +207,46 @@ func TestOtherOrderExplains(t *testing.T) {
 	testSteps(t, "eventual", "R1=a R2=b linearizable:W2>R1 sequential:W2>R1", func(s *script) {
 		stale(s)
 		s.must(s.read("A", "n1"))
+	})
+}
+
+// C reads zxid 3 and then zxid 2. Each model that stays kept gets one remark, until the cluster's
+// order explains the reads too.
+func TestRemarks(t *testing.T) {
+	const text = "Only if the writes count in another order, such as W2 (zxid 3) before W1 (zxid 2)."
+
+	synctest.Test(t, func(t *testing.T) {
+		events, _ := played(t, scenarios[0], variant{Level: "eventual"}, func(s *script) {
+			s.must(s.write("A", "n1", "a"))
+			s.settle()
+			s.link("n3", cluster.Cut)
+			s.must(s.write("B", "n1", "b"))
+
+			s.must(s.read("C", "n1"))
+			s.must(s.read("C", "n3"))
+			s.must(s.read("C", "n3"))
+
+			s.link("n3", cluster.Joined)
+			s.must(s.write("B", "n1", "a"))
+		}).after(0)
+
+		if got, want := summary(events), "R1=b R2=a R3=a linearizable:W2>R2"; got != want {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
+
+		got := map[string][]string{}
+		for _, e := range events {
+			if e.Type == "remark" {
+				got[e.Model] = append(got[e.Model], e.Text)
+			}
+		}
+
+		want := map[string][]string{
+			"sequential": {text, ""}, "causal": {text, ""}, "session": {text, ""}, "monotonic-reads": {text, ""},
+		}
+		if !maps.EqualFunc(got, want, slices.Equal) {
+			t.Errorf("the remarks are %q, want %q", got, want)
+		}
 	})
 }
 

@@ -166,6 +166,61 @@ func TestLabByHandAndSaved(t *testing.T) {
 	saved.screenshot("lab-saved")
 }
 
+// C reads zxid 3 and then zxid 2. The rows that another order of the writes keeps say so.
+func TestLabOtherOrder(t *testing.T) {
+	const remark = "Only if the writes count in another order, such as W2 (zxid 3) before W1 (zxid 2)."
+
+	p, _ := labOpen(t)
+	p.see("h1", "Stale read")
+	p.click(".rail button", "Free run")
+	labEnd(p, "Change a link")
+
+	// The script of the run has a comment for each response.
+	send := func(client, operation, member, value, answered string) {
+		t.Helper()
+		labSelect(p, "Client", client)
+		labSelect(p, "Operation", operation)
+		labSelect(p, "Member", member)
+		if operation == "write" {
+			p.fill("[aria-label=Value]", value)
+		}
+
+		p.click("button", "Send")
+		p.see(".text pre", "# "+answered+": "+value)
+	}
+
+	send("A", "write", "n3", "a", "W1")
+	p.click(`[aria-label="Link of n3"] button`, "Cut off")
+	p.see(".outage", "cut off")
+	send("B", "write", "n1", "b", "W2")
+	send("C", "read", "n1", "b", "R1")
+	p.gone(".remark", "")
+
+	send("C", "read", "n3", "a", "R2")
+	for _, model := range []string{"sequential", "causal", "session", "monotonic-reads"} {
+		p.see("[data-model="+model+"] .verdict", "Kept")
+		p.see("[data-model="+model+"] .remark", remark)
+	}
+	for _, model := range []string{"linearizable", "read-your-writes", "bounded", "eventual"} {
+		p.gone("[data-model="+model+"] .remark", "")
+	}
+
+	p.click(".verdicts button", "Monotonic reads")
+	for _, width := range []int64{400, 1280} {
+		for _, theme := range []string{"light", "dark"} {
+			p.theme(theme)
+			p.resize(width, 1500)
+			p.accessible()
+			p.screenshot(fmt.Sprint("lab-other-order-", width, "-", theme))
+		}
+	}
+
+	// No order explains b, a and b again, so the violation replaces the remark.
+	send("C", "read", "n1", "b", "R3")
+	p.see("[data-model=monotonic-reads] .verdict", "Not given")
+	p.gone(".remark", "")
+}
+
 // The diagrams in the docs are what the page's code draws for recorded runs.
 func TestLabDiagrams(t *testing.T) {
 	p, _ := labOpen(t)

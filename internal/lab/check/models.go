@@ -1,9 +1,14 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
+	"sort"
 	"time"
+
+	"github.com/coord-kv/coord/op"
 )
 
 // order reports whether a model requires that a takes effect before b. It is transitive.
@@ -87,6 +92,7 @@ func EventualConsistency(ops []*Operation) *Violation {
 
 // judge returns a violation unless explains finds the sequences that a model requires. The log of the cluster is one such
 // sequence if no read is stale. A stale read alone proves nothing, because another order of the writes may explain its value.
+// If only such an order does, the result has Kept set.
 func judge(ops []*Operation, precedes order, explains func(*search, []step) bool) *Violation {
 	stale := staleReads(ops, precedes)
 	if len(stale) == 0 {
@@ -95,7 +101,7 @@ func judge(ops []*Operation, precedes order, explains func(*search, []step) bool
 	s := &search{budget: budget}
 	steps := stepsOf(ops, precedes)
 	if explains(s, steps) {
-		return nil
+		return otherOrder(steps, explains)
 	}
 	latest := stale[len(stale)-1]
 	if s.budget < 0 {
@@ -108,6 +114,52 @@ func judge(ops []*Operation, precedes order, explains func(*search, []step) bool
 		}
 	}
 	return latest
+}
+
+// otherOrder returns a remark if the steps, which keep a model, break it with their writes in the
+// cluster's order. It fixes that order pair by pair, and names the first pair that leaves no
+// sequence. A search that gives up proves nothing, so it yields no remark.
+func otherOrder(steps []step, explains func(*search, []step) bool) *Violation {
+	zxids := logged(steps)
+	writes := slices.SortedFunc(maps.Keys(zxids), func(a, b int) int { return cmp.Compare(zxids[a], zxids[b]) })
+	var pairs [][2]int
+	for n, later := range writes {
+		for _, earlier := range writes[:n] {
+			pairs = append(pairs, [2]int{earlier, later})
+		}
+	}
+
+	s := &search{budget: budget}
+	n := sort.Search(len(pairs), func(n int) bool {
+		fixed := slices.Clone(steps)
+		for _, p := range pairs[:n+1] {
+			fixed[p[1]].after = append(fixed[p[1]].after, p[0])
+		}
+		return !explains(s, fixed)
+	})
+	if n == len(pairs) || s.budget < 0 {
+		return nil
+	}
+
+	earlier, later := pairs[n][0], pairs[n][1]
+	name := func(w int) string { return fmt.Sprintf("%s (zxid %d)", cmp.Or(steps[w].ID, "curl's write"), zxids[w]) }
+	why := fmt.Sprintf("Only if the writes count in another order, such as %s before %s.", name(later), name(earlier))
+	return &Violation{First: steps[later].Operation, Second: steps[earlier].Operation, Why: why, Kept: true}
+}
+
+// logged returns the zxid of each write whose place in the log is known, by its index. A write
+// without a response has a known place once a read has returned it, and can have returned no other.
+func logged(steps []step) map[int]op.Zxid {
+	zxids := map[int]op.Zxid{}
+	for i, x := range steps {
+		writes := slices.DeleteFunc(sources(steps, i), func(w int) bool { return !x.mayReturn(steps[w].Operation) })
+		if x.writes() && x.Zxid != 0 {
+			zxids[i] = x.Zxid
+		} else if len(writes) == 1 {
+			zxids[writes[0]] = x.Zxid
+		}
+	}
+	return zxids
 }
 
 // staleReads returns the reads whose value is older in the log than another value that precedes them.
@@ -126,8 +178,9 @@ func staleReads(ops []*Operation, precedes order) (stale []*Violation) {
 		if o.Kind == Write {
 			verb = "wrote"
 		}
-		stale = append(stale, &Violation{o, r, fmt.Sprintf("%s %s %q (zxid %d), and %.1f s later %s read %q (zxid %d).",
-			o.Client, verb, o.Value, o.Zxid, (r.Start.At - o.End.At).Seconds(), r.Client, r.Value, r.Zxid)})
+		why := fmt.Sprintf("%s %s %q (zxid %d), and %.1f s later %s read %q (zxid %d).",
+			o.Client, verb, o.Value, o.Zxid, (r.Start.At - o.End.At).Seconds(), r.Client, r.Value, r.Zxid)
+		stale = append(stale, &Violation{First: o, Second: r, Why: why})
 	}
 	return stale
 }

@@ -82,7 +82,7 @@ func TestGuarantees(t *testing.T) {
 	} {
 		var broken []string
 		for name, g := range guarantees {
-			if v := g(operations(text)); v != nil {
+			if v := g(operations(text)); v != nil && !v.Kept {
 				broken = append(broken, name+":"+v.First.ID+">"+v.Second.ID)
 			}
 		}
@@ -90,5 +90,69 @@ func TestGuarantees(t *testing.T) {
 		if got := strings.Join(broken, " "); got != want {
 			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
+	}
+}
+
+// A remark "2<1" says that write 2 counts before write 1.
+func TestRemarks(t *testing.T) {
+	const goesBack = "causal:2<1 mono:2<1 seq:2<1 session:2<1"
+
+	for text, want := range map[string]string{
+		"A write a 2; B write b 3; C read b 3; C read a 2":              goesBack,
+		"A write a 2; B write b 0 failed; C read b 3; C read a 2":       goesBack,
+		"A write a 2; B write b 3; B read a 2":                          "causal:2<1 ryw:2<1 seq:2<1 session:2<1",
+		"A write a 2; B write b 3; A write c 4; C read c 4; C read b 3": "causal:3<2 mono:3<2 seq:3<2 session:3<2",
+		"A write a 2; B write b 3; C write c 4; D read c 4; D read a 2": "causal:3<1 mono:3<1 seq:3<1 session:3<1",
+
+		// The writes overlap, and the read is later than the bound.
+		"A write a 2 slow; B write b 3; B tell C 0; B tell C 0; C read a 2": "bounded:2<1 causal:2<1 lin:2<1",
+
+		// The cluster's order explains the reads, in the last two with a second write of the value.
+		"A write a 2; B write b 3; C read a 2; C read b 3":              "",
+		"A write a 2; B write b 3; C read a 2":                          "",
+		"A write x 2; B write b 3; C read x 1; C read b 3":              "",
+		"A write a 2; B write b 3; C read b 3; C read a 2; B write a 4": "",
+		"A write a 2; B write b 3; A write a 4; C read b 3; C read a 2": "",
+
+		// The cluster's order may explain them, because the place of a write is unknown.
+		"A write a 2; B write b 3; D write a 0 failed; C read b 3; C read a 2":        "",
+		"A write a 0 failed; D write a 0 failed; B write b 3; C read b 3; C read a 2": "",
+
+		// No order explains them.
+		"A write a 2; A write b 3; C read b 3; C read a 2": "",
+	} {
+		var remarks []string
+		for name, g := range guarantees {
+			if v := g(operations(text)); v != nil && v.Kept {
+				remarks = append(remarks, name+":"+v.First.ID+"<"+v.Second.ID)
+			}
+		}
+
+		slices.Sort(remarks)
+		if got := strings.Join(remarks, " "); got != want {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestRemarkNamesOutsideWrite(t *testing.T) {
+	const want = "such as curl's write (zxid 3) before 1 (zxid 2)."
+
+	v := MonotonicReads(operations("A write a 2; C read outside 3; C read a 2"))
+	if v == nil || !v.Kept || !strings.HasSuffix(v.Why, want) {
+		t.Errorf("MonotonicReads returned %v, want a remark that ends in %q", v, want)
+	}
+}
+
+// A search that gives up hasn't shown that the cluster's order fails.
+func TestNoRemarkWithoutProof(t *testing.T) {
+	ops := operations("A write a 2; B write b 3; C read b 3; C read a 2")
+	givesUp := func(s *search, _ []step) bool {
+		s.budget = -1
+		return false
+	}
+
+	if v := otherOrder(stepsOf(ops, programOrder), givesUp); v != nil {
+		t.Errorf("otherOrder returned %v, want nil", v)
 	}
 }

@@ -51,10 +51,12 @@ func (o *Operation) before(next *Operation) bool {
 	return !o.End.Never() && o.End.Order < next.Start.Order
 }
 
-// Violation is a pair of operations that breaks a guarantee.
+// Violation is a pair of operations that breaks a guarantee. If Kept is set, only the cluster's
+// order of the writes breaks the guarantee, and Why is a remark on the verdict "kept".
 type Violation struct {
 	First, Second *Operation
 	Why           string
+	Kept          bool // the guarantee holds if the write First counts before the write Second
 }
 
 // Guarantee returns a violation in a list of operations, or nil. The list must begin with the Initial value, and be in the
@@ -72,7 +74,7 @@ func firstPair(ops []*Operation, kind Kind, why func(first, second *Operation) s
 				continue
 			}
 			if reason := why(first, second); reason != "" {
-				return &Violation{first, second, reason}
+				return &Violation{First: first, Second: second, Why: reason}
 			}
 		}
 	}

@@ -48,7 +48,8 @@ func NoEarlyPassage(count int) Guarantee {
 		for _, e := range entries {
 			last := entries[min(count, len(entries))-1]
 			if e.did(Enter) && (len(entries) < count || e.before(last)) {
-				return &Violation{e, last, fmt.Sprintf("%s passed the barrier before %d clients had arrived.", e.Client, count)}
+				why := fmt.Sprintf("%s passed the barrier before %d clients had arrived.", e.Client, count)
+				return &Violation{First: e, Second: last, Why: why}
 			}
 		}
 		return nil

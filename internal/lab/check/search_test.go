@@ -150,7 +150,7 @@ func TestAgainstBruteForce(t *testing.T) {
 		ops := randomHistory(rng, 4+rng.IntN(6), []int{2, 3, 4, 1000}[rng.IntN(4)], 1+rng.IntN(2))
 		kept := definitions(ops).verdicts(testBound)
 		for name, want := range kept {
-			if v := guarantees[name](ops); (v == nil) != want {
+			if v := guarantees[name](ops); (v == nil || v.Kept) != want {
 				t.Fatalf("seed %d: %s is kept: %t, but the violation is %v:%s", seed, name, want, v, describe(ops))
 			}
 			for _, weak := range weaker[name] {
@@ -164,6 +164,42 @@ func TestAgainstBruteForce(t *testing.T) {
 	}
 	if len(differ) != 7 {
 		t.Errorf("the histories don't tell all models apart: %v", differ)
+	}
+}
+
+// If all writes have a response, a kept model has a remark exactly if the definition finds no
+// sequence with the writes in the order of their zxids.
+func TestRemarksAgainstBruteForce(t *testing.T) {
+	testenv.Long(t)
+	value := func(r, w *Operation) bool { return r.Value == w.Value }
+	inLog := func(a, b *Operation) bool { return a.Kind == Write && b.Kind == Write && a.Zxid < b.Zxid }
+	sequential := func(a, b *Operation) bool { return inLog(a, b) || programOrder(a, b) }
+	monotonic := func(a, b *Operation) bool { return inLog(a, b) || (a.Kind == b.Kind && programOrder(a, b)) }
+
+	remarks := 0
+	for seed := range uint64(5000) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		ops := randomHistory(rng, 4+rng.IntN(6), []int{2, 3, 1000}[rng.IntN(3)], 2)
+		if slices.ContainsFunc(ops[1:], func(o *Operation) bool { return o.End.Never() }) {
+			continue
+		}
+
+		for name, explained := range map[string]bool{
+			"seq":  definitions(ops).sequence("ABC", sequential, value),
+			"mono": definitions(ops).eachClient(monotonic, value),
+		} {
+			v := guarantees[name](ops)
+			if (v == nil) != explained {
+				t.Fatalf("seed %d: the log explains %s: %t, but the verdict is %v:%s", seed, name, explained, v, describe(ops))
+			}
+			if v != nil && v.Kept {
+				remarks++
+			}
+		}
+	}
+
+	if remarks == 0 {
+		t.Error("no history has a remark")
 	}
 }
 

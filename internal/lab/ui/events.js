@@ -13,6 +13,10 @@ export const about = (events, type, id, model) => events.find((e) => e.type === 
 /** @param {Event[]} events @param {string} [model] */
 export const violation = (events, model) => events.find((e) => e.type === 'violation' && e.model === model)
 
+/** Returns the condition under which a model is kept, if there is one.
+ * @param {Event[]} events @param {string} model */
+export const remark = (events, model) => events.findLast((e) => e.type === 'remark' && e.model === model)?.text
+
 /** Returns the newest role and faults of a member. @param {Event[]} events @param {string} member */
 export const condition = (events, member) => events.findLast((e) => e.type === 'member' && e.member === member)
 

@@ -1,7 +1,7 @@
 // The table of guarantees: the checker's verdict on what the clients saw, and what one read got at each level.
 /** @import { Event, Guarantee, Run } from './types.js' */
 import { html } from './shared/preact.js'
-import { about, colour, duration, ofType, violation } from './events.js'
+import { about, colour, duration, ofType, remark, violation } from './events.js'
 import { Code, Icon } from './parts.js'
 
 /** @typedef {{run: Run, events: Event[], model?: string, read?: string, onModel: (id: string) => void}} Props */
@@ -28,6 +28,7 @@ function result(events, model, read) {
 function row({ run, events, model, read, onModel }, g) {
   const [open, isModel, broken] = [g.id === model, run.models.includes(g), violation(events, g.id)]
   const headers = about(events, 'probe', read, g.id)?.headers
+  const proviso = !broken && remark(events, g.id)
   return html`
     <tbody class=${open ? 'open' : ''} data-model=${g.id}>
       <tr onClick=${() => onModel(open ? '' : g.id)}>
@@ -35,6 +36,7 @@ function row({ run, events, model, read, onModel }, g) {
         <td>${verdict(events, g.id)}</td>
         ${isModel && result(events, g.id, read)}
       </tr>
+      ${proviso && html`<tr class="remark"><td></td><td colspan="4" class="note">${proviso}</td></tr>`}
       ${open && html`
         <tr class="detail">
           <td colspan=${isModel ? 5 : 2}>
