@@ -394,6 +394,7 @@ func (t *Term) Resign(context.Context) error {
 		defer cancel()
 		h, _ := t.queue.handoverOf(ctx, t.Token) // without it, only the history lacks a name
 		end.Ended, end.By = Broken, h.By
+		end.Orderly = true
 		err = t.queue.release(&op.Txn{Then: ending(deleteParticipant(t.Path), t.record, end)}, t.Path)
 	}
 	if errors.Is(err, &op.Error{Code: op.NoNode}) {

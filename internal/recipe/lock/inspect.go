@@ -55,6 +55,10 @@ type PastHolder struct {
 	Until   op.Time // 0 if it expired, because that time isn't recorded
 	Ended   string  // Released, Expired or Broken
 	By      string  // who broke the lock
+
+	// Orderly says that a leader has resigned for a transfer. Ended is still Broken, which programs
+	// rely on.
+	Orderly bool
 }
 
 // end describes how the grant ended.
@@ -284,7 +288,7 @@ func pastHolderOf(n op.Node) PastHolder {
 	}
 	return PastHolder{
 		Token: cmp.Or(t.Token, n.Stat.Czxid), Owner: t.Owner, Session: t.Session, Since: n.Stat.Ctime, Until: n.Stat.Mtime,
-		Ended: t.Ended, By: t.By,
+		Ended: t.Ended, By: t.By, Orderly: t.Orderly,
 	}
 }
 

@@ -31,8 +31,9 @@ type historyRecord struct {
 	Token   op.Zxid      `json:"token,omitempty"` // if it isn't the czxid of the record
 	Owner   string       `json:"owner"`
 	Session op.SessionID `json:"session,omitzero"`
-	Ended   string       `json:"ended,omitempty"` // Released or Broken
-	By      string       `json:"by,omitempty"`    // who broke the lock
+	Ended   string       `json:"ended,omitempty"`   // Released or Broken
+	By      string       `json:"by,omitempty"`      // who broke the lock
+	Orderly bool         `json:"orderly,omitempty"` // see PastHolder
 }
 
 // Why a grant ended.

@@ -35,6 +35,7 @@ type party struct {
 	Until   op.Time      `json:"until,omitzero"`
 	Ended   string       `json:"ended,omitempty"`
 	By      string       `json:"by,omitempty"`
+	Orderly bool         `json:"orderly,omitempty"`
 }
 
 // onlyFirst selects what a row of a list shows.
@@ -46,7 +47,7 @@ func newContest(i *lock.Info, q *Query) contest {
 		Holders: parties(i.Holders, &Query{Limit: q.Limit}), Waiters: parties(i.Waiters, q),
 	}
 	for _, p := range i.History {
-		c.History = append(c.History, party{p.Owner, p.Token, p.Session, p.Since, p.Until, p.Ended, p.By})
+		c.History = append(c.History, party{p.Owner, p.Token, p.Session, p.Since, p.Until, p.Ended, p.By, p.Orderly})
 	}
 	if d := i.Delayed; d != nil {
 		c.Delayed = &spec.Delayed{Owner: d.Owner, Token: d.Token, Since: d.Since, Until: d.Until}
