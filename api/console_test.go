@@ -27,8 +27,8 @@ type consoleConn struct {
 }
 
 type consoleAnswer struct {
-	Status    int
-	Tag, Body string
+	Status          int
+	Tag, Zxid, Body string
 }
 
 func (f *fixture) dialConsole() consoleConn {
@@ -158,6 +158,7 @@ func TestConsoleViewsObeyRules(t *testing.T) {
 		c.want(201, "ops", "PUT /v1/services/"+name+`/instances/private {"address":"a","port":1,"ttl":"1h"}`)
 		c.want(200, "ops", "PUT /v1/config/"+name+` {"values":{"k":"private"}}`)
 	}
+	c.want(201, "ops", "PUT /v1/nodes/queues/x/failed/99-0000000009?parents private")
 	c.want(200, "ops", "PUT /v1/queues/private?max_items=1")
 	f.administer(&op.SetRule{Path: "/config", ACL: only("eve")})
 	f.administer(&op.SetRule{Path: "/config/x", ACL: only("shop")}, &op.SetRule{Path: "/config/private", ACL: only("shop")})

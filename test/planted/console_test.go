@@ -24,6 +24,12 @@ func init() {
 		{"console-unseen-upload", "an upload applies another difference than the user has seen", []edit{
 			{"internal/front/console/view/upload.go", `in.Apply != out.Tag`, `false`},
 		}, "api"},
+		{"console-uncounted-nodes", "a deletion includes nodes that its dialog hasn't counted", []edit{
+			{"internal/front/console/view/deletion.go", `if !res.More {`, `if true {`},
+		}, "api"},
+		{"console-unreadable-new-nodes", "a deletion overlooks new nodes that the caller may not read", []edit{
+			{"internal/front/console/view/deletion.go", `[]op.Identity{op.Super}`, `nil`},
+		}, "api"},
 		{"console-foreign-session", "the console shows the session of another account", []edit{
 			{"internal/front/console/view/sessions.go", ` || !handler.MaySee(x.State(), s, x.Auth())`, ``},
 		}, "api"},

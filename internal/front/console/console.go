@@ -8,9 +8,10 @@
 // The page consists of ES modules with preact and htm, which go build embeds as they are.
 //
 //	ui         the page; screens has the screens, and cli.js each command line that they offer
+//	           home.js ties the page to one cluster; a new dialog needs a row in TestStaleActions
 //	web        design tokens, libraries and the content security policy
 //	socket.go  the page's only WebSocket: it carries HTTP requests, and leaves out responses that haven't changed
-//	view       summaries that the API lacks, and uploads, below /ui/views/; they may change with any release
+//	view       summaries that the API lacks, uploads and deletions, below /ui/views/; they may change with any release
 //
 // What the state lacks comes from internal/front/vitals: the load of the last hour, the times of events, and lost services. An event has
 // the leader's time if its node still has that, and otherwise the member's. Links to other members assume the same port.
@@ -61,6 +62,7 @@ const (
 	ClusterPath = ViewsPath + "cluster"
 	LoadPath    = ViewsPath + "load"
 	ImportPath  = ViewsPath + "import"
+	DeletePath  = ViewsPath + "delete"
 )
 
 //go:embed ui
@@ -78,8 +80,10 @@ func Redirect(w http.ResponseWriter, _ *http.Request) {
 	w.WriteHeader(http.StatusFound)
 }
 
-// Pulse tells the page whether its data is current. Every caller may read it.
+// Pulse tells the page which cluster answers, and whether its data is current. Every caller may
+// read it, because the page must know the cluster before it sends a token.
 type Pulse struct {
+	Cluster string `json:"cluster"` // the first half of its id; "" while the member has none
 	Member  string `json:"member"`
 	Now     int64  `json:"now"`     // in Unix milliseconds; ages don't depend on the browser's clock
 	Current bool   `json:"current"` // a linearizable read has succeeded

@@ -65,15 +65,48 @@ func queues(ctx context.Context, x handler.Request, q *Query) (any, error) {
 	return cut(all.Rows, all.Hidden, q), err
 }
 
-// queueItems shows a queue with the first of its taken, other and failed items.
+// failedItems lists one page of a queue's failed items.
+func failedItems(ctx context.Context, x handler.Request, q *Query) (any, error) {
+	return failedPage(ctx, x, q)
+}
+
+func failedPage(ctx context.Context, x handler.Request, q *Query) (out page[spec.FailedItem], _ error) {
+	if err := recipe.CheckName(q.Name); err != nil {
+		return out, err
+	}
+	dir := op.Join(queue.Dir, q.Name) + queue.FailedDir
+	if stat := x.State().Read(&op.Get{Path: dir}, x.Auth()).Stat; stat != nil { // otherwise the listing fails or is empty
+		out.Total = int(stat.NumChildren)
+	}
+	out.Offset = q.start(out.Total)
+
+	in := &spec.PageNamed{Named: spec.Named{Name: q.Name}, Page: spec.Page{Limit: q.Limit}}
+	skip := out.Offset
+	for name := range x.State().ChildNames(dir) {
+		if skip == 0 {
+			break
+		}
+		in.After = name
+		skip--
+	}
+
+	failed, err := handler.ListFailedItems(ctx, x, in)
+	if err != nil {
+		return out, err
+	}
+	out.Rows = failed.Items
+	for i := range out.Rows {
+		out.Rows[i].Value = spec.Value{Data: new(preview(out.Rows[i].Bytes()))}
+	}
+	return out, nil
+}
+
+// queueItems shows a queue with the first of its taken and other items.
 func queueItems(ctx context.Context, x handler.Request, q *Query) (any, error) {
 	info, errInfo := readQueue(ctx, x, q.Name, new(20*maxChecked))
-	failed, errFailed := handler.ListFailedItems(ctx, x, &spec.PageNamed{Named: spec.Named{Name: q.Name}, Page: spec.Page{Limit: q.Limit}})
+	failed, errFailed := failedPage(ctx, x, q) // for open pages from members of release 0.10
 	if err := cmp.Or(errInfo, errFailed); err != nil {
 		return nil, err
-	}
-	for i := range failed.Items {
-		failed.Items[i].Value = spec.Value{Data: new(preview(failed.Items[i].Bytes()))}
 	}
 
 	source, _ := queue.New(x, q.Name) // readQueue has checked the name
@@ -88,5 +121,5 @@ func queueItems(ctx context.Context, x handler.Request, q *Query) (any, error) {
 			"token": i.Claim,
 		}, err
 	})
-	return map[string]any{"info": info, "items": items.Rows, "failed": failed.Items}, cmp.Or(recipe.Unless(errOthers, op.NoNode), err)
+	return map[string]any{"info": info, "items": items.Rows, "failed": failed.Rows}, cmp.Or(recipe.Unless(errOthers, op.NoNode), err)
 }

@@ -52,8 +52,9 @@ func All(r *vitals.Recorder) map[string]View {
 	return map[string]View{
 		"children": children, "events": h.events, "rights": rights, "places": places, "search": search, "find": find,
 		"locks": locks, "lock": showLock, "elections": elections, "election": election, "sessions": sessions, "session": session,
-		"services": h.services, "service": service, "queues": queues, "queue": queueItems, "configs": configs,
-		"application": application, "attention": h.attention, "ephemerals": ephemerals, "jobs": jobs, "accounts": accounts,
+		"services": h.services, "service": service, "queues": queues, "queue": queueItems, "failed": failedItems,
+		"configs": configs, "application": application, "attention": h.attention, "ephemerals": ephemerals,
+		"jobs": jobs, "accounts": accounts,
 		"job": func(ctx context.Context, x handler.Request, q *Query) (any, error) { return readJob(ctx, x, q.Name) },
 	}
 }
@@ -66,9 +67,12 @@ type page[T any] struct {
 	Hidden int `json:"hidden"` // entries that the caller may not read
 }
 
-// cut returns the requested page, or the last one if the list has become shorter.
+// start returns the offset of the requested page, or of the last one if the list has become shorter.
+func (q *Query) start(total int) int { return min(q.Offset, max(total-1, 0)/q.Limit*q.Limit) }
+
+// cut returns the requested page.
 func cut[T any](all []T, hidden int, q *Query) page[T] {
-	from := min(q.Offset, max(len(all)-1, 0)/q.Limit*q.Limit)
+	from := q.start(len(all))
 	return page[T]{append([]T{}, first(all[from:], q.Limit)...), from, len(all), hidden}
 }
 
