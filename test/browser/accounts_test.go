@@ -16,11 +16,10 @@ func TestAccountLimits(t *testing.T) {
 	for _, name := range []string{"ops", "shop"} {
 		p := m.open("")
 		p.signIn(tokens[name])
-		p.see(".concerns", "shop uses 80 % of its sessions limit (4 of 5)")
-		p.see(".concerns", "coord accounts set --sessions 10 shop")
+		p.advice("Account shop uses 80 % of its sessions limit (4 of 5)", "coord accounts set --sessions 10 shop")
 		p.inspectBoth("account-near-" + name)
 
-		p.click(".concerns a", "shop")
+		p.click(".brief a", "shop")
 		p.see("td .warn", "4 of 5")
 		p.gone("td", "guest")
 		if name == "ops" {

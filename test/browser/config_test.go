@@ -142,16 +142,7 @@ func TestConfigEdit(t *testing.T) {
 // holdSave confirms the review, and keeps its commit from the socket until the page calls release().
 func (p *page) holdSave() {
 	p.t.Helper()
-	eval[bool](p, `(send => {
-		window.release = null
-		WebSocket.prototype.send = function (message) {
-			if (!message.includes('"method":"PUT"')) return send.call(this, message)
-			WebSocket.prototype.send = send
-			window.socket = this
-			window.release = () => !this.send(message)
-		}
-		return true
-	})(WebSocket.prototype.send)`)
+	p.hold(`"method":"PUT"`)
 	p.click("button", "Review and save…")
 	p.click("dialog button", "Save")
 	p.until("release")

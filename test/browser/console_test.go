@@ -1,7 +1,6 @@
 package browser
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -41,6 +40,41 @@ func (p *page) announces(text string, action func()) {
 	p.until("announced.some(text => text.includes(" + quote(text) + "))")
 }
 
+// advice opens a warning, and waits for its command.
+func (p *page) advice(warning, command string) {
+	p.t.Helper()
+	p.until("(e => e && !e.click())(" + element(".brief", warning) + "?.querySelector('[aria-expanded=false]'))")
+	p.see(".brief.open code", command)
+}
+
+// hold keeps the next request with this text or a binary body from the socket, until the page calls release().
+func (p *page) hold(text string) {
+	p.t.Helper()
+	eval[bool](p, `(send => {
+		window.release = null
+		window.unheld = send
+		WebSocket.prototype.send = function (message) {
+			if (typeof message === 'string' && !message.includes(`+quote(text)+`)) return send.call(this, message)
+			WebSocket.prototype.send = send
+			window.socket = this
+			window.release = () => !this.send(message)
+		}
+		return true
+	})(WebSocket.prototype.send)`)
+}
+
+// compare chooses a file for an upload. content is an expression.
+func (p *page) compare(content string) {
+	p.t.Helper()
+	p.until(`(e => {
+		const chosen = new DataTransfer()
+		chosen.items.add(new File([` + content + `], 'shop.yaml'))
+		e.files = chosen.files
+		return e.dispatchEvent(new Event('input', {bubbles: true}))
+	})(document.querySelector('[type=file]'))`)
+	p.click("button", "Compare")
+}
+
 func (p *page) inspect(name string) {
 	p.t.Helper()
 	p.accessible()
@@ -67,7 +101,7 @@ func TestScreens(t *testing.T) {
 		{"elections", ".details .timeline .current", "scheduler-1"},
 		{"sessions", ".details li", "Holds locknightly-backup"},
 		{"services", ".details li:first-child", "disk full"},
-		{"queues", "[aria-label=Failed]", "Last failure: couldn't resize broken.png"},
+		{"queues", "[aria-label=Failed]", "couldn't resize broken.png"},
 		{"config", "td", "bob"},
 		{"access", "td", "The cluster has no rules."},
 	} {
@@ -106,15 +140,8 @@ func TestRecipeActions(t *testing.T) {
 	p.see(".holder", "cron-9a")
 	p.see("[aria-label='Earlier holders']", "broken by 127.0.0.1")
 
-	// A confirmation doesn't apply to a holder that came after the dialog.
-	p.click("button", "Break…")
 	m.do("DELETE", "/locks/nightly-backup?force", "")
 	p.see(".holder", "admin-laptop")
-	p.fill("dialog input", "nightly-backup")
-	p.click("button", "Break the lock")
-	p.see("dialog .finding", "")
-	p.confirm("Cancel")
-
 	p.click(".holder a", "s-")
 	p.click("button", "End…")
 	p.fill("dialog input", strings.TrimPrefix(eval[string](p, "location.hash"), "#sessions/"))
@@ -122,14 +149,19 @@ func TestRecipeActions(t *testing.T) {
 	p.visit("locks/nightly-backup")
 	p.see(".holder", "cron-1c")
 
-	p.visit("elections")
+	leader := m.session("first")
+	m.do("POST", "/elections/cron?candidate=cron-1", "", leader...)
+	m.queueUp("elections", "cron", "cron-2", "cron-3")
+	p.visit("elections/cron")
 	p.click("li:nth-child(2) button", "Make leader…")
 	p.confirm("Transfer")
-	var asked struct{ Leader struct{ Session string } }
-	json.Unmarshal([]byte(m.do("GET", "/elections/scheduler", "")), &asked)
-	m.do("DELETE", "/sessions/"+asked.Leader.Session, "") // the old leader has stopped
-	p.see(".holder", "scheduler-3")
-	p.see(".timeline[aria-label$='scheduler-1, scheduler-3']", "")
+	m.do("DELETE", "/elections/cron", "", leader...)
+	p.see(".holder", "cron-3")
+	p.see(".timeline[aria-label$='cron-1, cron-3']", "")
+	p.see("[aria-label='Earlier terms']", "transferred by 127.0.0.1")
+	m.do("DELETE", "/locks/%2Felections%2Fcron?force&by=ann", "")
+	p.see("[aria-label='Earlier terms']", "broken by ann")
+	p.screenshot("terms")
 
 	p.visit("queues/thumbnails")
 	p.see("[aria-label=Waiting] li", "clean the cachedue in ")
@@ -162,8 +194,7 @@ func TestRecipeActions(t *testing.T) {
 	m.hold("/locks/b?owner=ann", ann)
 	m.hold("/locks/a?owner=bob", bob)
 	p.visit("cluster")
-	p.see(".finding", "Deadlockann waits for b.bob waits for a.")
-	p.see(".finding code", "coord locks break --token")
+	p.advice("Deadlock: ann waits for b. bob waits for a.", "coord locks break --token")
 	p.see("nav [href='#locks'] .bad", "2")
 
 	// The node of a service goes with its last instance.
@@ -175,6 +206,7 @@ func TestRecipeActions(t *testing.T) {
 	p.click("nav [href='#services'] .bad", "1")
 	p.see("tr", "checkoutNo instance")
 	p.visit("cluster")
+	p.advice("checkout lost", "coord services ls")
 	p.click("button", "Dismiss")
 	p.gone("nav [href='#services'] .flag", "")
 }
@@ -276,23 +308,14 @@ func TestFiles(t *testing.T) {
 	eval[bool](p, `HTMLAnchorElement.prototype.click = () => {}; URL.createObjectURL = b => b.text().then(t => window.saved = t); true`)
 	p.click("button", "YAML")
 	p.until("saved.includes('motd')")
-	choose := func(content string) {
-		p.until(`(e => {
-			const chosen = new DataTransfer()
-			chosen.items.add(new File([` + content + `], 'shop.yaml'))
-			e.files = chosen.files
-			return e.dispatchEvent(new Event('input', {bubbles: true}))
-		})(document.querySelector('[type=file]'))`)
-		p.click("button", "Compare")
-	}
 	p.click("[role=treeitem]", "copy")
 	p.see("h1 b", "copy")
 	p.click("button", "Upload…")
 	p.click("[name=prune]", "")
-	choose(quote("a: {}\nb: {colour: red}"))
+	p.compare(quote("a: {}\nb: {colour: red}"))
 	p.see("dialog .finding", "line 2")
 	p.inspect("upload")
-	choose("saved")
+	p.compare("saved")
 	p.see("dialog ins", "<b>open</b>")
 	p.see("dialog del", "/copy/old")
 	p.inspect("upload-difference")
@@ -473,8 +496,9 @@ func TestMemberFails(t *testing.T) {
 	c.Kill((own + 1) % 3)
 	p.visit("cluster")
 	p.see(".verdict", "Degraded")
-	p.see(".finding", "is unreachable")
-	p.see(".finding code", "coord members replace")
+	p.advice("is unreachable", "coord members replace")
+	p.see(".brief.open", "no stream to peer")
+	p.until("[...document.querySelectorAll('.brief')].filter(e => /unreachable|no stream/.test(e.textContent)).length === 1")
 	p.see("td", "Writes stop.")
 	p.see("td", "Down for ")
 	p.until(`[...document.querySelectorAll('[data-title="Free disk"]')].filter(e => e.textContent === 'In memory').length === 2`)

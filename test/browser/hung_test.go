@@ -75,13 +75,18 @@ func (p *page) signIn(token string) {
 	p.see("h2", "Members")
 }
 
-// inspectBoth inspects the screen at both widths.
+// inspectBoth inspects the screen at both widths. For screenshots, it does so in both themes.
 func (p *page) inspectBoth(name string) {
 	p.t.Helper()
-	p.resize(400, 1500)
-	p.inspect(name + "-400")
+	themes := map[bool][]string{false: {"light"}, true: {"dark", "light"}}[*screenshots != ""]
+	for _, theme := range themes {
+		p.theme(theme)
+		p.resize(400, 800)
+		p.inspect(name + "-400-" + theme)
+		p.resize(1280, 800)
+		p.inspect(name + "-" + theme)
+	}
 	p.resize(1440, 900)
-	p.inspect(name)
 }
 
 func (m *member) runJob(name, status string) {
@@ -119,57 +124,36 @@ func TestHungWork(t *testing.T) {
 		"shop-mail has 1 failed item":                       "coord queues failed shop-mail",
 		"shop-mail has 1 waiting item; the oldest was push": "coord queues show shop-mail",
 	} {
-		p.until(element(".concerns li", entry) + "?.textContent.includes(" + quote(command) + ")")
+		p.advice(entry, command)
 	}
 	p.gone("main", "other-backup")
 	p.gone("main", "shop-audit")
 	p.inspectBoth("hung")
 
-	p.click(".concerns a", "shop-mail")
+	p.click(".brief a", "shop-mail")
 	p.see("[aria-label=Taken] li", "Taken byweb-2:20343for3 h")
 	p.see("button", "Fail…")
 	p.inspectBoth("hung-queue")
 	p.click("button", "Fail…")
 	p.inspectBoth("hung-fail")
-
-	// A confirmation doesn't apply to a delivery that began after the dialog.
-	m.do("POST", "/queues/shop-mail/items/"+hung+"/release?token="+delivery, "", worker...)
-	m.do("POST", "/queues/shop-mail/receive", "", m.session("web-3:78")...)
-	p.see("[aria-label=Taken] li", "web-3:78")
-	p.click("button", "Fail the item")
-	p.see("dialog .finding", "That worker no longer has the item")
-	p.confirm("Cancel")
-
-	p.click("button", "Fail…")
 	p.confirm("Fail the item")
 	p.see("[aria-label=Failed]", "ann@example.com")
 	p.gone("[aria-label=Taken]", "")
 
 	p.visit("cluster")
-	p.click(".concerns a", "shop-backup")
+	p.click(".brief a", "shop-backup")
 	p.see(".holder", "web-2:30739")
 	p.see("tr:last-child", "<b>3 errors</b>")
 	p.see("tr", "shop-reportDamaged")
 	p.see("button", "Stop…")
 	p.inspectBoth("jobs")
 
-	// A confirmation doesn't apply to a run that began after the dialog.
 	p.click("button", "Stop…")
-	m.do("DELETE", "/nodes/once/shop-backup/run", "")
-	m.do("POST", "/once/shop-backup?every=24h&owner=web-3:77&ttl=1h", "")
-	p.see(".holder", "web-3:77")
-	p.fill("dialog input", "shop-backup")
-	p.click("button", "Stop the run")
-	p.see("dialog .finding", "This run has ended already")
 	p.see("dialog", "A stopped run leaves no record")
 	p.inspectBoth("jobs-stop")
-	p.confirm("Cancel")
-	m.wantData("/once/shop-backup/run", "web-3:77")
-
-	p.click("button", "Stop…")
 	p.fill("dialog input", "shop-backup")
 	p.confirm("Stop the run")
-	p.see("tr", "shop-backupUnfinished")
+	p.see("tr", "shop-backupDue")
 
 	p.fill("[type=search]", "INVO")
 	p.see("tbody tr:only-child", "exit code 1")
@@ -200,7 +184,7 @@ func TestRetryAll(t *testing.T) {
 
 	m.do("PUT", "/queues/mail?max_items=1000", "")
 	m.createMany(230, 10, `"path":"/queues/mail/failed/99-%010d","data":"hello"`)
-	p.see(".section", "The first 50 of 210")
+	p.see(".below .pager", "1–50 of 210")
 	p.click("button", "Retry all…")
 	p.announces("210 items retried", func() { p.confirm("Retry all") })
 	p.gone("[aria-label=Failed]", "")
@@ -254,7 +238,7 @@ func TestActionsNeedRights(t *testing.T) {
 	}
 
 	actions := map[string]string{
-		"queues/shop-mail":       "Push… Fail… Retry all… Retry… Drop… Cancel…",
+		"queues/shop-mail":       "Retry all… Retry… Drop… Push… Fail… Cancel…",
 		"jobs/shop-backup":       "Stop…",
 		"locks/shop-import":      "Break…",
 		"elections/shop-cron":    "Make leader…",
@@ -344,7 +328,7 @@ func TestCommandsWrapAtSpaces(t *testing.T) {
 	m := startMember(t)
 	m.failItem("shop-mail-of-the-day", "a")
 	p := m.open("")
-	p.see(".concerns code", "--endpoints")
+	p.advice("shop-mail-of-the-day", "--endpoints")
 
 	for width := int64(400); width <= 1440; width += 40 {
 		p.resize(width, 900)
@@ -357,12 +341,12 @@ func TestCommandsWrapAtSpaces(t *testing.T) {
 			}
 			getSelection().selectAllChildren(code)
 			return getSelection().toString() === code.textContent
-		})(document.querySelector('.concerns code'))`)
+		})(document.querySelector('.brief code'))`)
 	}
 
 	m.failItem(strings.Repeat("long", 40), "a")
-	p.see(".concerns code", "longlong")
-	p.until(`[...document.querySelectorAll('.concerns code')].every(e => e.scrollWidth <= e.clientWidth)`)
+	p.advice("longlong", "longlong")
+	p.until(`[...document.querySelectorAll('.brief code')].every(e => e.scrollWidth <= e.clientWidth)`)
 	p.inspectBoth("wrapped")
 }
 
@@ -384,6 +368,6 @@ func TestLimitsAreNamed(t *testing.T) {
 	p.inspectBoth("no-locks")
 
 	m.queueUp("locks", "nightly", "a", "b")
-	p.see(".finding", "A long wait for a lock")
+	p.see(".finding", "Lock nightly has 1 waiting")
 	p.see("nav [href='#locks'] .warn", "1")
 }

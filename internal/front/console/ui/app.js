@@ -1,17 +1,19 @@
 // The frame of the console: top bar, navigation, keys.
-import { html, render, useEffect } from './shared/preact.js'
+import { html, render, useEffect, useLayoutEffect } from './shared/preact.js'
 import { ThemeButton } from './shared/theme.js'
 import { Badge, summary, unchecked, useAttention } from './attention.js'
-import { coord } from './cli.js'
+import { Banners } from './banners.js'
+import './clicks.js'
 import { Overlays } from './dialogs.js'
+import { address, home } from './home.js'
 import { oldSince, pulse, useLive } from './live.js'
-import { Age, Flag, Sign } from './parts.js'
+import { Age, Flag, Name } from './parts.js'
 import { go, route } from './route.js'
 import { Search } from './search.js'
-import { authorization, connected, position } from './socket.js'
+import { authorization, position } from './socket.js'
 import { Access, userName } from './screens/access.js'
 import { Accounts } from './screens/accounts.js'
-import { Cluster, otherConsoles, Verdict } from './screens/cluster.js'
+import { Cluster, Verdict } from './screens/cluster.js'
 import { Configuration } from './screens/config/list.js'
 import { Elections } from './screens/elections.js'
 import { Events } from './screens/events.js'
@@ -57,19 +59,6 @@ function Freshness() {
   return html`<span class="live" title="The member that serves this page, and its zxid"><i />Live<span class="wide">on ${member}${zxid && ` · zxid ${zxid}`}</span></span>`
 }
 
-function OldData() {
-  const [since, open, { member, current }] = [oldSince.use(), connected.use(), pulse.use()]
-  return since > 0 && html`
-    <div class="old" role="alert">
-      <${Sign} kind="warn" />
-      <p>
-        <b>The data on this page may be old. </b>
-        ${open && !current ? `${member} can’t reach a majority of the members.` : html`${member} doesn’t answer; reconnecting. Check it with <code>${coord.status()}</code>`}
-      </p>
-      ${otherConsoles.value.map(m => html`<a href=${m.url + location.hash}>Try ${m.name}</a>`)}
-    </div>`
-}
-
 const LabLink = () => pulse.use().lab && html`<a href="lab/">Consistency lab</a>`
 
 function App() {
@@ -82,16 +71,24 @@ function App() {
   const attention = useAttention()
   const concerns = summary(attention)
   const alarm = oldSince.use() || concerns || (health.data && health.data.status !== 'healthy')
-  useEffect(() => void (document.title = `${alarm ? '▲ ' : ''}${current.title} · ${location.host} · coord`))
+  const cluster = home.use()
+  useEffect(() => void (document.title = `${alarm ? '▲ ' : ''}${current.title} · ${address}${cluster && ` · ${cluster}`} · coord`))
+
+  // On a phone, the navigation is a row that scrolls.
+  useLayoutEffect(() => {
+    const link = /** @type {HTMLElement} */ (document.querySelector('.rail [aria-current]'))
+    link.parentElement?.scrollTo({ left: link.offsetLeft - (innerWidth - link.offsetWidth) / 2 })
+  }, [current])
 
   return html`
     <div class="app">
       <header class="bar">
+        <div class="home"><b><${Name} text=${address} /></b><span class="note m" title="The beginning of the cluster’s id">${cluster}</span></div>
         <${Verdict} ...${health} concerns=${concerns} unchecked=${unchecked(attention)} />
         <${Search} />
         <${Freshness} />
         <${ThemeButton} />
-        <a class="user cut wide" href="#access">${identities && (userName(identities) ?? 'Sign in')}</a>
+        <a class="user cut" href="#access">${identities && (userName(identities) ?? 'Sign in')}</a>
       </header>
       <nav class="rail" aria-label="Screens">
         <a class="brand" href="#cluster"><img src="shared/icon.svg" width="18" height="16" alt="" />coord</a>
@@ -101,7 +98,7 @@ function App() {
           <${LabLink} />
         </div>
       </nav>
-      <main class="page" tabindex="-1"><${OldData} /><${current.Screen} ...${{ name, health, identities, attention }} /></main>
+      <main class="page" tabindex="-1"><${Banners} /><${current.Screen} ...${{ name, health, identities, attention }} /></main>
     </div>
     <${Overlays} />`
 }

@@ -2,27 +2,27 @@
 import { html } from './shared/preact.js'
 import { coord } from './cli.js'
 import { count, plural } from './format.js'
+import { stored } from './home.js'
 import { useLive, view } from './live.js'
-import { Age, Copyable, Finding, Flag } from './parts.js'
+import { Age, Flag } from './parts.js'
 import { href } from './route.js'
-import { Store } from './store.js'
+import { Warning } from './warning.js'
 
 /** The user has seen the services that were gone by this time. */
-const dismissed = new Store(Number(localStorage.getItem('dismissed')) || 0)
-dismissed.listeners.add(time => localStorage.setItem('dismissed', String(time)))
+const dismissed = stored(localStorage, 'dismissed')
 
 /** @type {() => Attention} */
 export const useAttention = () => useLive(view('attention', { limit: 5, dismissed: dismissed.use() }), 3000).data ?? {}
 
-/** @type {(of: Concerns) => Severity} */
-const severity = of => (of.rows.some(c => ['empty', 'critical', 'deadlock'].includes(c.kind)) ? 'bad' : 'warn')
+/** @type {(all: Concern[]) => Severity} */
+const severity = all => (all.some(c => ['empty', 'critical', 'deadlock'].includes(c.kind)) ? 'bad' : 'warn')
 
 /** Returns a text such as "1 queue, 2 services"; "" if all is well. */
 export const summary = (/** @type {Attention} */ all) =>
   Object.entries(all).flatMap(([screen, of]) => (of.total ? plural(of.total, screen.slice(0, -1)) : [])).join(', ')
 
 /** @param {{of?: Concerns}} props */
-export const Badge = ({ of }) => of?.total ? html`<${Flag} kind=${severity(of)}>${count(of.total)}<//>` : null
+export const Badge = ({ of }) => of?.total ? html`<${Flag} kind=${severity(of.rows)}>${count(of.total)}<//>` : null
 
 /** Returns a text such as "jobs and queues" for what a bound has kept from a complete check. */
 export const unchecked = (/** @type {Attention} */ all) => Object.keys(all).filter(screen => all[screen].partial).join(' and ')
@@ -54,38 +54,35 @@ const kinds = {
 /** @type {typeof kinds[string]} */
 const nearLimit = c => [c.detail, 'Unless a program leaks, an administrator can raise the limit', coord.limitAccount(c.name, c.kind, c.count)]
 
-/** @param {{screen: string, of: Concern}} props */
-function Entry({ screen, of: c }) {
-  const [text, purpose, command] = screen === 'accounts' ? nearLimit(c) : kinds[c.kind](c)
-  return html`<li>
-    <p class="dim"><a href=${href(screen, c.name)}><bdi>${c.name}</bdi></a> ${text}.</p>
-    <span class="note">${purpose}</span>
-    <${Copyable} text=${command} />
-  </li>`
-}
-
-/** @param {{screen: string, of?: Concerns, one: string, many: string}} props */
-function Entries({ screen, of, one, many }) {
+/** @param {{screen: string, noun: string, of?: Concerns}} props */
+function Warnings({ screen, noun, of }) {
   if (!of?.total) return null
   const order = Object.keys(kinds)
   const rows = of.rows.toSorted((a, b) => order.indexOf(a.kind) - order.indexOf(b.kind))
-  const gone = Math.max(0, ...rows.map(c => (c.kind === 'empty' ? +new Date(c.since ?? 0) : 0)))
-  return html`<${Finding} kind=${severity(of)} title=${of.total === 1 ? one : `${count(of.total)} ${many}`}>
-    <ul class="concerns">${rows.map(c => html`<${Entry} key=${c.kind + c.name} screen=${screen} of=${c} />`)}</ul>
-    ${of.more > 0 && html`<p><a href=${href(screen)}>${count(of.more)} more</a></p>`}
-    ${gone > 0 && html`<p class="note">Stopped on purpose? <button class="link" onClick=${() => dismissed.set(gone)}>Dismiss lost services</button></p>`}
-  <//>`
+  const lossOf = (/** @type {Concern} */ c) => (c.kind === 'empty' ? +new Date(c.since ?? 0) : 0)
+  const dismiss = () => dismissed.set(String(Math.max(...rows.map(lossOf))))
+
+  function warning(/** @type {Concern} */ c) {
+    const [text, advice, command] = screen === 'accounts' ? nearLimit(c) : kinds[c.kind](c)
+    return html`<${Warning} key=${c.kind + c.name} kind=${severity([c])} steps=${[{ advice, command }]}
+      text=${html`${noun} <a href=${href(screen, c.name)}><bdi>${c.name}</bdi></a> ${text}.`}>
+      ${lossOf(c) > 0 && html`<p class="note">Stopped on purpose? <button class="link" onClick=${dismiss}>Dismiss lost services</button></p>`}
+    <//>`
+  }
+
+  return html`${rows.map(warning)}
+    ${of.more > 0 && html`<${Warning} kind="warn" text=${html`<a href=${href(screen)}>${count(of.more)} more among the ${screen}</a>`} />`}`
 }
 
 /**
- * Locks have findings of their own, with repairs.
+ * Locks have warnings of their own.
  * @param {{attention: Attention}} props
  */
-export const ApplicationFindings = ({ attention }) => html`
-  <${Entries} screen="services" of=${attention.services} one="A service is down" many="services are down" />
-  <${Entries} screen="jobs" of=${attention.jobs} one="A job needs attention" many="jobs need attention" />
-  <${Entries} screen="queues" of=${attention.queues} one="A queue needs attention" many="queues need attention" />
-  <${Entries} screen="accounts" of=${attention.accounts} one="An account is at or near a limit" many="accounts are at or near a limit" />
-  ${unchecked(attention) && html`<${Finding} kind="warn" title="Not all ${unchecked(attention)} were checked">
+export const ApplicationWarnings = ({ attention }) => html`
+  <${Warnings} screen="services" noun="Service" of=${attention.services} />
+  <${Warnings} screen="jobs" noun="Job" of=${attention.jobs} />
+  <${Warnings} screen="queues" noun="Queue" of=${attention.queues} />
+  <${Warnings} screen="accounts" noun="Account" of=${attention.accounts} />
+  ${unchecked(attention) && html`<${Warning} kind="warn" text="Not all ${unchecked(attention)} were checked.">
     <p class="dim">There are too many for this screen, or some couldn’t be read, so more may need attention. Their screens have a filter.</p>
   <//>`}`

@@ -1,6 +1,7 @@
 // Dialogs. Each keeps what it was opened with, so a user confirms exactly what the dialog shows.
 import { html, useLayoutEffect, useRef, useState } from './shared/preact.js'
 import { languages, offered } from './commands.js'
+import { address, home, stranger } from './home.js'
 import { oldSince, refresh } from './live.js'
 import { Action, Choice, Copyable, Failure } from './parts.js'
 import { route } from './route.js'
@@ -68,6 +69,7 @@ export const Head = ({ children }) => html`<div class="head"><h1>${children}</h1
  * @property {Command | ((values: Record<string, string>) => Command)} command
  * @property {('Name' | 'Data' | 'Comment')[]} [fields]
  * @property {string} [retype] what the user must type before an action that can't be undone
+ * @property {string} [outdated] what it means if the member finds that the target has gone or changed
  * @property {(command: Command, progress: (text: string) => boolean, values: Record<string, string>) => Promise<Answer<any>>} [run]
  *   sends the command, if that takes several requests; progress returns false once the dialog is closed
  * @property {(answer: any, values: Record<string, string>) => void} [onDone]
@@ -76,6 +78,17 @@ export const Head = ({ children }) => html`<div class="head"><h1>${children}</h1
 /** Asks for a confirmation, and sends the command. */
 export const ask = (/** @type {Question} */ question) => current.set(html`<${Confirmation} key=${{}} ...${question} />`)
 
+const outdatedCodes = [
+  'no_node', 'no_lock', 'no_session', 'session_expired', 'not_holder', 'node_exists', 'not_empty', 'bad_version', 'precondition_failed',
+]
+
+/**
+ * Gives a refusal the question's own words. The member's speak of tokens and versions.
+ * @type {(q: Question, problem?: Problem) => Problem | undefined}
+ */
+const explain = ({ outdated }, problem) =>
+  problem && outdated && outdatedCodes.includes(problem.code) ? { ...problem, detail: `${outdated}. Nothing was changed.` } : problem
+
 /** @param {Question} q */
 function Confirmation(q) {
   const [values, setValues] = useState({ Name: '', Data: '', Comment: '', retyped: '' })
@@ -83,7 +96,8 @@ function Confirmation(q) {
   const command = typeof q.command === 'function' ? q.command(values) : q.command
   const onInput = (/** @type {{target: HTMLInputElement}} */ { target: { name, value, type, checked } }) =>
     setValues(old => ({ ...old, [name]: type === 'checkbox' && !checked ? '' : value }))
-  const status = oldSince.use() ? 'Waiting for the cluster…' : state.busy && 'Waiting for the answer…'
+  const old = oldSince.use()
+  const status = stranger.use() || (old ? 'Waiting for the cluster…' : state.busy && 'Waiting for the answer…')
   const visible = (text = '') => text.replace(/[\s\p{Cf}]/gu, '')
 
   async function submit(/** @type {Event} */ e) {
@@ -91,7 +105,8 @@ function Confirmation(q) {
     setState({ busy: true })
     const dialog = document.querySelector('dialog')
     const report = (progress = '') => (setState({ busy: true, progress }), !!dialog?.open)
-    const { data, problem } = await (q.run ? q.run(command, report, values) : send(command))
+    const { data, problem: refusal } = await (q.run ? q.run(command, report, values) : send(command))
+    const problem = explain(q, refusal)
     setState({ problem })
     if (problem) return dialog?.open || announce((problem.code === 'stopped' ? 'Stopped: ' : 'Failed: ') + problem.detail)
     dialog?.close()
@@ -102,6 +117,7 @@ function Confirmation(q) {
   return html`
     <${Dialog} title=${q.title} kind=${q.kind}>
       <form onSubmit=${submit} onInput=${onInput} autocomplete="off">
+        <p class="where">On <b>${address}</b>${home.value && html`, cluster <code>${home.value}</code>`}</p>
         <div class="dim">${q.text}</div>
         ${q.fields?.map(name => html`<label>${name}
           <${name === 'Data' ? 'textarea' : 'input'} class="input m" name=${name} required=${name === 'Name'} />

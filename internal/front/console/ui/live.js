@@ -1,5 +1,6 @@
 // Keeps the data on the screen current. The page repeats each read; the member sends a body only if it has changed.
 import { useLayoutEffect, useState } from './shared/preact.js'
+import { isHome } from './home.js'
 import { authorization, connected, send } from './socket.js'
 import { Store } from './store.js'
 
@@ -113,7 +114,7 @@ follow(() => '/ui/views/pulse', ({ data, problem }) => {
     signedOut.set(problem.detail)
     authorization.set('')
   }
-  if (!data) return
+  if (!data || !isHome(data)) return // a new member may have joined its cluster by now
   offset = data.now - Date.now()
   if (data.current) confirmed = Date.now()
   pulse.set(data)

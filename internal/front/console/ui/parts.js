@@ -90,27 +90,21 @@ export function Copyable({ text = '' }) {
   return html`<div class="copyable"><code ref=${code}>${words}</code><button type="button" class="link" aria-live="polite" onClick=${copy}>${label}</button></div>`
 }
 
-/**
- * Something that is wrong, and the commands that help.
- * @param {{kind: Severity, title: string, repairs?: Record<string, string>, children: Content}} props
- */
-export const Finding = ({ kind, title, repairs, children }) => html`
-  <div class="finding is-${kind}">
-    <${Sign} kind=${kind} />
-    <div><h2>${title}</h2>${children}</div>
-    ${repairs && html`<div class="repairs">
-      ${Object.entries(repairs).map(([why, command]) => html`<span class="note">${why}</span><${Copyable} text=${command} />`)}
-    </div>`}
-  </div>`
+/** @param {{kind: Severity, title: string, children: Content}} props */
+export const Finding = ({ kind, title, children }) => html`
+  <div class="finding is-${kind}"><${Sign} kind=${kind} /><h2>${title}</h2>${children}</div>`
 
 /** @param {{problem: Problem}} props */
-export const Failure = ({ problem }) => html`
-  <${Finding} kind=${problem.status === 404 ? 'warn' : 'bad'} title=${sentence(problem.detail)}>
+export function Failure({ problem }) {
+  const [title, ...rest] = sentence(problem.detail).split(/(?<=\. )/)
+  return html`<${Finding} kind=${problem.status === 404 ? 'warn' : 'bad'} title=${title}>
+    <p class="dim">${rest}</p>
     ${isRefusal(problem)
       ? html`<p><a href=${href('access', problem.path)}>${problem.status === 401 ? 'Sign in' : 'Why was I refused?'}</a></p>`
-      : problem.status !== 404 && html`<p class="dim">${problem.hint}</p>`}
+      : html`<p class="dim">${problem.hint}</p>`}
     <p class="note m">${problem.code}${problem.instance?.replace('urn:coord:request:', ' · request ')}</p>
   <//>`
+}
 
 /**
  * Stands in for data that has failed or hasn't arrived.

@@ -75,7 +75,7 @@ export function Search() {
 
   return html`
     <div class="search" role="search">
-      <input id="search" class="input" placeholder="Node, lock, queue, job, session" autocomplete="off" spellcheck=${false}
+      <input id="search" class="input" placeholder="Search" title="A node, lock, queue, job or session" autocomplete="off" spellcheck=${false}
         role="combobox" aria-label="Search" aria-controls="hits" aria-expanded=${hits.length > 0} aria-activedescendant=${hits[at] && `hit-${at}`}
         value=${text} onInput=${onInput} onKeyDown=${onKeyDown} onBlur=${() => setText('')} />
       <kbd aria-hidden="true">/</kbd>

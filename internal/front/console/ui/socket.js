@@ -1,12 +1,14 @@
 // The page's only connection. It carries HTTP requests; socket.go describes the messages.
+import { hints } from './hints.js'
+import { isHome, stored } from './home.js'
 import { Store } from './store.js'
 
+/** Whether a member of the page's cluster is at the other end. */
 export const connected = new Store(false)
 export const position = new Store('')
 
 // The Authorization header of all requests. A cookie would also be sent to other ports of this host.
-export const authorization = new Store(sessionStorage.getItem('authorization') ?? '')
-authorization.listeners.add(value => sessionStorage.setItem('authorization', value))
+export const authorization = stored(sessionStorage, 'authorization')
 
 const maxSilence = 20_000 // ms without an answer after which the connection is replaced
 const maxRequestLine = 32 << 10
@@ -21,10 +23,20 @@ let socket = connect()
 function connect() {
   const s = new WebSocket(new URL('ws', location.href).href.replace(/^http/, 'ws'))
   s.binaryType = 'arraybuffer'
-  s.onopen = () => connected.set(true)
+  s.onopen = identify
   s.onmessage = receive
   s.onclose = reconnect
   return s
+}
+
+/** Asks, without credentials, which cluster has answered. Nothing else is sent before that. */
+async function identify() {
+  const { status, data } = await transmit({ url: '/ui/views/pulse?quick', authorization: '' })
+  if (!status) return // the connection has ended already
+
+  if (!data || !isHome(data)) return reconnect()
+  failures = 0
+  connected.set(true)
 }
 
 function reconnect() {
@@ -32,7 +44,7 @@ function reconnect() {
   socket.close()
   connected.set(false)
   for (const resolve of waiting.values()) {
-    resolve(failure(0, 'outcome_unknown', 'The connection ended before the answer. Check whether the change has taken effect.'))
+    resolve(failure(0, 'outcome_unknown', 'The connection ended before the answer'))
   }
   waiting.clear()
   expectAnswer()
@@ -45,7 +57,10 @@ function expectAnswer() {
 }
 
 /** @type {(status: number, code: string, detail: string) => Answer<never>} */
-export const failure = (status, code, detail) => ({ status, problem: { status, code, detail } })
+export const failure = (status, code, detail) => ({ status, problem: withHint({ status, code, detail }) })
+
+/** @type {(problem: Problem) => Problem} */
+export const withHint = problem => ({ ...problem, hint: hints[problem.code] })
 
 /** @param {MessageEvent<ArrayBuffer>} message */
 function receive(message) {
@@ -54,9 +69,8 @@ function receive(message) {
   const { id, status, tag, zxid } = JSON.parse(text.slice(0, end))
   const body = end < text.length ? JSON.parse(text.slice(end)) : undefined
   if (zxid) position.set(zxid)
-  waiting.get(id)?.({ status, tag, [status < 400 ? 'data' : 'problem']: body })
+  waiting.get(id)?.({ status, tag, zxid, ...(status < 400 ? { data: body } : { problem: withHint(body) }) })
   waiting.delete(id)
-  failures = 0
   expectAnswer()
 }
 
@@ -65,8 +79,12 @@ function receive(message) {
  * @param {Call} call
  * @returns {Promise<Answer<any>>}
  */
-export async function send({ body = '', ...call }) {
-  if (!connected.value) return failure(0, 'not_connected', 'There is no connection to the member. Nothing was sent.')
+export const send = async call => (connected.value ? transmit(call) : notConnected())
+
+export const notConnected = () => failure(0, 'not_connected', 'There is no connection to this cluster. Nothing was sent.')
+
+/** @type {typeof send} */
+async function transmit({ body = '', ...call }) {
   const fields = ['id', 'method', 'url', 'authorization', 'if_match', 'if_none_match', 'unless']
   const line = JSON.stringify({ id: ++lastID, authorization: authorization.value, ...call }, fields) + '\n'
   if (line.length > maxRequestLine) return failure(414, 'too_large', 'The input is too long.')

@@ -38,8 +38,8 @@ export function Pager({ page: { offset, total, hidden }, onMove }) {
   return html`
     ${total > pageSize && html`<div class="tools pager">
       <span class="note">${count(offset + 1)}–${count(end)} of ${count(total)}</span>
-      <button class="btn right" disabled=${!offset} onClick=${() => onMove(offset - pageSize)}>Previous</button>
-      <button class="btn" disabled=${end === total} onClick=${() => onMove(end)}>Next</button>
+      <button class="btn right" data-repeats disabled=${!offset} onClick=${() => onMove(offset - pageSize)}>Previous</button>
+      <button class="btn" data-repeats disabled=${end === total} onClick=${() => onMove(end)}>Next</button>
     </div>`}
     ${hidden > 0 && html`<p class="note pager">${count(hidden)} not shown, for lack of <a href="#access">rights</a>.</p>`}`
 }
@@ -67,6 +67,7 @@ function useSteady(rows, id, hold) {
  * @property {(row: T) => string} id
  * @property {{title: string, command: string}} empty
  * @property {(props: {name: string}) => Content} [Details] without it, the list has the whole width
+ * @property {(props: {name: string}) => Content} [Below] what the selected row shows below the list
  * @property {(props: {page: Page<T>}) => Content} [Findings]
  * @property {() => Content} [Tools] beside the filter
  * @property {(page: Page<T>) => Content} [note] what the list leaves out
@@ -100,7 +101,7 @@ export function ListScreen(list) {
           ${list.Tools && html`<${list.Tools} />`}
           ${rows.length > 0 && html`<span class="note right">${fresh > 0 && html`<b>${fresh} new · </b>`}${count(data?.total)} in all, ${list.order}</span>`}
         </div>
-        <div onPointerEnter=${() => setPointed(query)} onPointerLeave=${() => setPointed(null)}>
+        <div class="rows" onPointerEnter=${() => setPointed(query)} onPointerLeave=${() => setPointed(null)}>
           ${!data ? html`<${Missing} problem=${problem} />`
             : rows.length ? html`<${Table} label=${list.title} columns=${list.columns} id=${list.id} ...${{ rows, screen, selected }} />`
             : query.filter ? html`<${Empty} title="Nothing matches the filter" />`
@@ -109,9 +110,27 @@ export function ListScreen(list) {
         </div>
         ${data && html`<${Pager} page=${data} onMove=${(offset = 0) => setQuery({ ...query, offset })} />`}
         ${data && list.note?.(data) && html`<p class="note pager">${list.note(data)}</p>`}
+        ${selected && list.Below && html`<${list.Below} key=${selected} name=${selected} />`}
       </div>
       ${selected && html`<section class="pane details" aria-label="Details" tabindex="0"><${list.Details} key=${selected} name=${selected} /></section>`}
     </div>`
+}
+
+/**
+ * The frame of a list's Below. It takes room from the list, so it brings the selected row back into view.
+ * @param {{label: string, children: Content}} props
+ */
+export function BelowList({ label, children }) {
+  const section = useRef(/** @type {HTMLElement | null} */ (null))
+  useLayoutEffect(() => {
+    if (!route.value.name) return
+    document.querySelector('.rows [aria-current=true]')?.scrollIntoView({ block: 'nearest' })
+
+    // If the details are below too, the page has scrolled past this section to them.
+    const details = document.querySelector('.details')?.getBoundingClientRect()
+    if (details && details.left < (section.current?.getBoundingClientRect().right ?? 0)) section.current?.scrollIntoView()
+  }, [])
+  return html`<section ref=${section} class="below" aria-label=${label}>${children}</section>`
 }
 
 /** @param {{name: string, children?: Content}} props */

@@ -17,13 +17,14 @@ type Call = {
 /** A call, and the same as a line from cli.js and as Go, where these can do it in one step. */
 type Command = Call & { title: string; coord?: string; go?: string; stdin?: boolean; stream?: boolean }
 type Problem = { status: number; code: string; detail: string; hint?: string; path?: string; instance?: string; current?: { etag: string } }
-type Live<T> = { data?: T; problem?: Problem }
+/** zxid is that of the state which the answer shows. */
+type Live<T> = { data?: T; problem?: Problem; zxid?: string }
 type Answer<T> = Live<T> & { status: number; tag?: string }
 
 type Page<T> = { rows: T[]; offset: number; total: number; hidden: number }
 type Column<T> = { title: string; cell: (row: T) => Content; width?: number | string; class?: string }
 type Hit = { screen: string; name: string; label: string }
-type Pulse = { member: string; now: number; current: boolean; lab: boolean }
+type Pulse = { cluster?: string; member: string; now: number; current: boolean; lab: boolean }
 
 type Health = {
   status: 'healthy' | 'degraded' | 'no_quorum' | 'could_not_tell'
@@ -36,7 +37,7 @@ type Health = {
   findings?: HealthFinding[]
 }
 type Member = { id: string; name: string; peer_addr: string; learner: boolean; self: boolean; leader: boolean; up: boolean; lag: number; rtt: string }
-type HealthFinding = { check: string; severity: string; problem: string; steps: { advice: string; command?: string[] }[] }
+type HealthFinding = { kind: string; members?: string[]; check: string; severity: string; problem: string; steps: { advice: string; command?: string[] }[] }
 type StandbyServer = { id: number; state: string; source?: string; zxid: string; fenced: boolean }
 type Standby = { state: string; problem?: string; zxid: string; time: string; behind: number; digest: string; needed: number; servers: StandbyServer[] }
 type Status = {
@@ -105,7 +106,7 @@ type Grant = Identity & { perms: string }
 type Place = { path: string; perms: string; prefix?: boolean }
 type Rights = { rules: boolean; administrator: boolean; perms: string; denied_by_acl: string; children_denied: Record<string, boolean> }
 
-type Party = { owner: string; token: string; session?: string; since: string; until?: string; ended?: string; by?: string }
+type Party = { owner: string; token: string; session?: string; since: string; until?: string; ended?: string; by?: string; orderly?: boolean }
 type Contest = {
   name: string
   mode?: string
@@ -155,7 +156,7 @@ type Queue = {
   retry_delay: string
   partial: boolean
 }
-type FailedItem = { id: string; data: string; priority: number; pushed: string; attempts?: number; reason?: string }
+type FailedItem = { id: string; data: string; priority: number; pushed: string; since?: string; attempts?: number; reason?: string }
 /** taken and due are in Unix milliseconds, or 0. */
 type Item = FailedItem & { taken?: number; token?: string; session?: string; consumer?: string; due?: number }
 type JobRecord = { owner: string; token: string; status: string; failed: boolean; began: string; ended: string }

@@ -1,13 +1,14 @@
 import { html, useMemo, useRef } from '../shared/preact.js'
-import { ApplicationFindings } from '../attention.js'
+import { ApplicationWarnings } from '../attention.js'
 import { coord, prefix } from '../cli.js'
 import { useCommands } from '../commands.js'
 import { Head } from '../dialogs.js'
 import { count, date, duration, milliseconds, plural, sentence, size } from '../format.js'
 import { clock, isRefusal, oldSince, useLive, view } from '../live.js'
-import { Facts, Finding, Flag, Missing, Name, Section } from '../parts.js'
+import { Facts, Flag, Missing, Name, Section } from '../parts.js'
 import { Store } from '../store.js'
 import { Table } from '../table.js'
+import { Warning } from '../warning.js'
 import { LockFindings } from './locks.js'
 
 const verdicts = { healthy: 'Healthy', degraded: 'Degraded', no_quorum: 'No quorum', could_not_tell: 'Unclear' }
@@ -52,13 +53,25 @@ export function Verdict({ data, problem, concerns, unchecked }) {
   </a>`
 }
 
-/** @param {{of: HealthFinding}} props */
-function HealthFinding({ of: f }) {
-  const commands = f.steps.flatMap(s => (s.command ? [[sentence(s.advice), coord.repair(s.command)]] : []))
-  return html`<${Finding} kind=${f.severity === 'critical' ? 'bad' : 'warn'} title=${f.problem} repairs=${commands.length > 0 && Object.fromEntries(commands)}>
-    ${f.steps.map(s => !s.command && html`<p class="dim">${sentence(s.advice)}.</p>`)}
-    <p class="note">${f.severity} · ${f.check}</p>
-  <//>`
+/**
+ * A member that is down has two findings: its absence, and the links to it, which only their text
+ * names. They make one warning, because a broken link is one of the causes of an absence.
+ * @param {{findings: HealthFinding[]}} props
+ */
+function HealthWarnings({ findings }) {
+  /** @type {(absence: HealthFinding) => HealthFinding[]} */
+  const linksOf = ({ kind, members }) =>
+    kind === 'down' ? findings.filter(f => f.kind === 'peer-unreachable' && f.problem.includes(` (${members?.[0]})`)) : []
+  const merged = findings.flatMap(linksOf)
+
+  return findings.filter(f => !merged.includes(f)).map(f => {
+    const links = linksOf(f)
+    const steps = [f, ...links].flatMap(x => x.steps).map(s => ({ advice: sentence(s.advice), command: s.command && coord.repair(s.command) }))
+    return html`<${Warning} key=${`${f.kind} ${f.members}`} kind=${f.severity === 'critical' ? 'bad' : 'warn'} text=${f.problem} steps=${steps}>
+      ${links.map(link => html`<p class="note">${link.problem}</p>`)}
+      <p class="note">${f.severity} · ${f.check}</p>
+    <//>`
+  })
 }
 
 /** @param {{member: Member, status: Status}} props */
@@ -178,7 +191,7 @@ export function Cluster({ health, attention }) {
     { title: 'Show what is wrong', url: '/v1/cluster/health', coord: coord.status(), go: 'report, _, err := coord.Ask(ctx, client, spec.ShowHealth, &spec.HealthWait{})' },
     { title: 'Show the members as JSON', url: '/v1/cluster', coord: coord.statusAsJSON(), go: 'status, _, err := coord.Ask(ctx, client, spec.ShowCluster, &spec.None{})' },
   )
-  const applications = html`${locks && html`<${LockFindings} page=${locks} />`}<${ApplicationFindings} attention=${attention} />`
+  const applications = html`${locks && html`<${LockFindings} page=${locks} />`}<${ApplicationWarnings} attention=${attention} />`
   if (!status) return html`<div class="pane"><${Head}>Cluster<//>${applications}<${Missing} problem=${problem} /></div>`
   status.members.sort((a, b) => (a.name < b.name ? -1 : 1)) // as in the verdict
   rememberConsoles(status.members)
@@ -192,14 +205,14 @@ export function Cluster({ health, attention }) {
   ]
   return html`<div class="pane">
     <${Head}>Cluster<//>
-    ${findings.map(f => f.severity !== 'note' && html`<${HealthFinding} of=${f} />`)}
+    <${HealthWarnings} findings=${findings.filter(f => f.severity !== 'note')} />
     ${applications}
     ${status.standby && html`<${Standby} of=${status.standby} />`}
     <${Section} title="Members">
       ${plural(voters, 'voter')}, ${Math.floor(voters / 2) + 1} needed. Round trips are from ${status.name}.
     <//>
     <${Table} label="Members" columns=${columns(status)} rows=${status.members} id=${(/** @type {Member} */ m) => m.name} />
-    ${notes.length > 0 && html`<${Section} title="Notes" />${notes.map(f => html`<${HealthFinding} of=${f} />`)}`}
+    ${notes.length > 0 && html`<${Section} title="Notes" /><${HealthWarnings} findings=${notes} />`}
     <${Load} key=${status.boot} status=${status} />
     <${Section} title="About ${status.name}" />
     <div class="columns">${facts.map(of => html`<${Facts} of=${of} />`)}</div>

@@ -42,6 +42,6 @@ export const History = ({ title, history }) => history && html`
         <code>${p.token}</code><${Name} text=${p.owner} />
         <span class="right">${p.until && duration(Date.parse(p.until) - Date.parse(p.since))}</span>
       </div>
-      <p class="note">From ${date(p.since)}, ${p.ended}${p.by && ` by ${p.by}`}</p>
+      <p class="note">From ${date(p.since)}, ${p.orderly ? 'transferred' : p.ended}${p.by && ` by ${p.by}`}</p>
     </li>`)}
   </ol>`

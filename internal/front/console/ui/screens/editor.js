@@ -6,7 +6,8 @@ import { asText, editable, tokensOf } from '../data.js'
 import { announce } from '../dialogs.js'
 import { nodeURL } from '../live.js'
 import { Action, Failure, Finding, Flag } from '../parts.js'
-import { authorization, send } from '../socket.js'
+import { send } from '../socket.js'
+import { addDrafts } from '../unsaved.js'
 import { compare } from '../words.js'
 import { commitValue, isValue } from './values.js'
 
@@ -19,8 +20,7 @@ const maxCharacters = 80_000
  * @type {Map<string, {base: TreeNode, text: string}>}
  */
 export const drafts = new Map()
-authorization.listeners.add(header => header || drafts.clear())
-addEventListener('beforeunload', e => void (drafts.size && e.preventDefault()))
+addDrafts({ list: () => [...drafts].map(([name, { text }]) => ({ name, text })), clear: () => drafts.clear() })
 
 /** @type {(node: TreeNode) => Command} */
 export const saving = ({ path, stat }) => ({

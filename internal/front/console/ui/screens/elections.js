@@ -6,6 +6,7 @@ import { count, date, duration } from '../format.js'
 import { clock, useLive, view } from '../live.js'
 import { Action, Flag, Missing, Name, Section } from '../parts.js'
 import { useMayForce } from '../rights.js'
+import { failure, send } from '../socket.js'
 import { DetailsHead, ListScreen } from '../table.js'
 import { History, Holder, WaitQueue } from './contest.js'
 
@@ -41,6 +42,23 @@ function Timeline({ election }) {
   </div>`
 }
 
+/** @type {(name: string, leader: Party | undefined, to: string) => void} */
+const confirmTransfer = (name, leader, to) => ask({
+  title: `Make ${to} the leader?`,
+  text: html`${leader && html`<bdi>${leader.owner}</bdi> is asked to stop, and the new term begins after that, unless the transfer has to be forced. `}
+    The candidates in between go to the end of the wait queue.`,
+  button: 'Transfer', command: transfer(name, to), outdated: 'The leadership has changed meanwhile',
+  done: answer => (answer.forced ? 'The transfer was forced: the old leader may still be working' : 'The leader was asked to stop'),
+
+  // A transfer has no condition on the term. A leader that begins after this read is asked to stop
+  // like any other.
+  async run(command) {
+    const now = await send({ url: '/ui/views/election?limit=1&name=' + encodeURIComponent(name) })
+    if (now.problem) return now
+    return now.data.holders.rows[0]?.token === leader?.token ? send(command) : failure(412, 'precondition_failed', '')
+  },
+})
+
 function Details({ name = '' }) {
   const [offset, setOffset] = useState(0)
   /** @type {Live<Contest>} */
@@ -53,19 +71,13 @@ function Details({ name = '' }) {
   )
   if (!election) return html`<${Missing} problem=${problem} />`
   const [leader] = election.holders.rows
-  const confirm = (to = '') => ask({
-    title: `Make ${to} the leader?`,
-    text: 'The leader is asked to stop, and the new term begins after that, unless the transfer has to be forced. The candidates in between go to the end of the wait queue.',
-    button: 'Transfer', command: transfer(name, to),
-    done: (answer) => answer?.forced ? 'The transfer was forced: the old leader may still be working' : 'The leader was asked to stop',
-  })
   return html`
     <${DetailsHead} name=${name}>${next && readOnly}<//>
     ${leader ? html`<${Holder} party=${leader} label="Leader" token="Term">${election.value && html`<code>${election.value}</code>`}<//>` : html`<p class="dim">There is no leader.</p>`}
     <${Section} title="Timeline">A gap is time without a leader<//>
     <${Timeline} election=${election} />
     <${WaitQueue} title="Candidates" page=${election.waiters} onMove=${setOffset}
-      action=${(/** @type {Party} */ p) => mayTransfer && html`<${Action} onClick=${() => confirm(p.owner)}>Make leader…<//>`} />
+      action=${(/** @type {Party} */ p) => mayTransfer && html`<${Action} onClick=${() => confirmTransfer(name, leader, p.owner)}>Make leader…<//>`} />
     <${History} title="Earlier terms" history=${election.history} />`
 }
 

@@ -4,9 +4,10 @@ import { coord, prefix } from '../cli.js'
 import { useCommands } from '../commands.js'
 import { ask } from '../dialogs.js'
 import { count, plural, sentence } from '../format.js'
+import { home } from '../home.js'
 import { escapePath } from '../live.js'
 import { Action, Failure } from '../parts.js'
-import { authorization, failure, send } from '../socket.js'
+import { authorization, failure, notConnected, send, withHint } from '../socket.js'
 
 const maxUpload = 1 << 20 // as in view/upload.go
 const exportURL = (path = '', format = '') => `/v1/export${escapePath(path)}?format=${format}&zookeeper`
@@ -25,11 +26,16 @@ export function saveFile(path, extension, content) {
  */
 async function download(path, format) {
   try {
+    // A proxy may lead new connections to another cluster, while the socket stays with this one.
+    const pulse = await fetch('views/pulse?quick')
+    if (!pulse.ok) return { problem: withHint(await pulse.json()) }
+    if ((await pulse.json()).cluster !== home.value) return notConnected()
+
     const url = new URL(exportURL(path, format), location.origin)
     const headers = new Headers({ 'X-Coord-Path': url.pathname }) // or a proxy that decodes could change the name
     if (authorization.value) headers.set('Authorization', authorization.value)
     const answer = await fetch(url.origin + prefix + url.pathname + url.search, { headers })
-    if (!answer.ok) return { problem: await answer.json() }
+    if (!answer.ok) return { problem: withHint(await answer.json()) }
     const file = await answer.blob()
     saveFile(path, '.' + format, file)
     return { large: file.size > maxUpload }

@@ -7,7 +7,6 @@ import { date, exactDuration } from '../format.js'
 import { nodeURL, useLive, view } from '../live.js'
 import { Action, Age, Copyable, Facts, Flag, Missing, Name, Section } from '../parts.js'
 import { ReadOnly, useRights } from '../rights.js'
-import { failure, send } from '../socket.js'
 import { DetailsHead, ListScreen } from '../table.js'
 import { Holder } from './contest.js'
 
@@ -28,11 +27,7 @@ const confirmStop = (name, run) => ask({
   title: `Stop the run of ${name}?`,
   text: html`<bdi>${run.owner}</bdi> is told to stop, and the next start may run the job. Work that isn’t fenced may go on until its program notices. A stopped run leaves no record, so the last result stays that of an earlier run.`,
   retype: name, button: 'Stop the run', done: 'The run was told to stop', command: stopping(name, run.token),
-  async run(command) {
-    const answer = await send(command)
-    const ended = answer.status === 404 || answer.status === 412
-    return ended ? failure(404, answer.problem?.code ?? '', 'This run has ended already. Nothing was changed.') : answer
-  },
+  outdated: 'This run has ended already',
 })
 
 /** @param {Job} job */

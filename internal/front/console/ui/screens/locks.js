@@ -4,10 +4,11 @@ import { golang, useCommands } from '../commands.js'
 import { ask } from '../dialogs.js'
 import { count, date } from '../format.js'
 import { clock, useLive, view } from '../live.js'
-import { Action, Age, Finding, Flag, Missing, Name } from '../parts.js'
+import { Action, Age, Flag, Missing, Name } from '../parts.js'
 import { useMayForce } from '../rights.js'
 import { href } from '../route.js'
 import { DetailsHead, ListScreen } from '../table.js'
+import { Warning } from '../warning.js'
 import { History, Holder, WaitQueue } from './contest.js'
 
 const longWait = 5 * 60_000 // as in view/attention.go
@@ -31,12 +32,11 @@ export function LockFindings({ page: { rows, deadlock } }) {
   const lock = deadlock ? rows.find(l => l.name === deadlock[0].lock) : rows.find(waitsLong)
   if (!lock) return null
   const link = (name = '') => html`<a href=${href('locks', name)}><bdi>${name}</bdi></a>`
-  const repairs = { [deadlock ? 'Break one of the locks' : 'If the holder hangs, break the lock']: coord.breakLock(lock.name, tokenOf(lock)) }
-  return html`<${Finding} kind=${deadlock ? 'bad' : 'warn'} title=${deadlock ? 'Deadlock' : 'A long wait for a lock'} repairs=${repairs}>
-    ${deadlock?.map(w => html`<p class="dim"><bdi>${w.owner}</bdi> waits for ${link(w.lock)}.</p>`) ??
-      html`<p class="dim">${count(lock.waiters.total)} waiting for ${link(lock.name)}, for up to <${Age} since=${lock.waiters.rows[0].since} />.
-        ${heldLong(lock) && html` It has been held for ${age(lock.holders)}.`}</p>`}
-  <//>`
+  const steps = [{ advice: deadlock ? 'Break one of the locks' : 'If the holder hangs, break the lock', command: coord.breakLock(lock.name, tokenOf(lock)) }]
+  const text = deadlock ? html`<b>Deadlock:</b>${deadlock.map(w => html` <bdi>${w.owner}</bdi> waits for ${link(w.lock)}.`)}`
+    : html`Lock ${link(lock.name)} has ${count(lock.waiters.total)} waiting, for up to ${age(lock.waiters)}.${
+      heldLong(lock) && html` It has been held for ${age(lock.holders)}.`}`
+  return html`<${Warning} kind=${deadlock ? 'bad' : 'warn'} ...${{ text, steps }} />`
 }
 
 function Break({ name = '', token = '' }) {
@@ -44,6 +44,7 @@ function Break({ name = '', token = '' }) {
     title: `Break ${name}?`,
     text: `The next waiter gets the lock, and writes with token ${token} are refused. Work that isn’t fenced may go on until the holder notices.`,
     retype: name, button: 'Break the lock', done: 'Lock broken', command: breaking(name, token),
+    outdated: `Token ${token} no longer holds the lock`,
   })
   return html`<${Action} kind="danger" onClick=${confirm}>Break…<//>`
 }

@@ -3,10 +3,10 @@ import { html, useMemo, useState } from '../shared/preact.js'
 import { coord } from '../cli.js'
 import { golang, useCommands } from '../commands.js'
 import { asHex, asJSON, asYAML, bytesOf, tokensOf } from '../data.js'
-import { ask, Head } from '../dialogs.js'
+import { ask, Head, show } from '../dialogs.js'
 import { count, date, plural, size } from '../format.js'
 import { eventual, nodeURL, useLive, view } from '../live.js'
-import { Action, Age, Choice, Facts, Flag, Missing, Section, SessionLink } from '../parts.js'
+import { Action, Age, Choice, Facts, Failure, Flag, Missing, Section, SessionLink } from '../parts.js'
 import { places, Places, waysFrom } from '../places.js'
 import { ReadOnly, useRights } from '../rights.js'
 import { go, href } from '../route.js'
@@ -42,6 +42,7 @@ function create(app = '', path = '', child = false) {
     title: child ? `Create a node below ${path}` : `Create ${path}`,
     text: keyed ? `A new key makes a version of the configuration of ${app}.` : child ? 'A name with slashes also creates the nodes in between.' : 'Missing parents are created too.',
     fields: child ? ['Name', 'Data'] : ['Data'], button: 'Create', done: 'Node created', onDone: (_, v) => go('tree', target(v)),
+    outdated: 'A node with this name exists already',
     command: v => (isKey(app, target(v)) ? committingValue : creating)(target(v), v.Data),
     run: (command, _, v) => (isKey(app, target(v)) ? commitValue(target(v), null, v.Data) : send(command)),
   })
@@ -58,17 +59,23 @@ async function remove(app, node) {
       run: (_command, _progress, v) => commitValue(path, node.data ?? '', null, v.Comment),
     })
   }
-  /** @type {{nodes: number, bytes: number} | undefined} */
-  const usage = stat.num_children ? (await send({ url: eventual(nodeURL(path)) + '&quota' })).data : undefined
-  /** @type {{nodes: number, sessions: number} | undefined} */
-  const live = stat.num_children || stat.ephemeral_owner ? (await send({ url: view('ephemerals', { name: path }) })).data : undefined
+
+  /** @type {Live<{nodes: number, bytes: number}>} */
+  const counted = stat.num_children ? await send({ url: eventual(nodeURL(path)) + '&quota' }) : {}
+  /** @type {Live<{nodes: number, sessions: number}>} */
+  const ephemerals = stat.num_children || stat.ephemeral_owner ? await send({ url: view('ephemerals', { name: path }) }) : {}
+  if (ephemerals.problem) return show(question.title, html`<${Failure} problem=${ephemerals.problem} />`)
+
+  const [usage, live] = [counted.data, ephemerals.data]
   const held = !!live?.nodes && html`<p class="note warn">It deletes ${plural(live.nodes, 'ephemeral node')} of ${plural(live.sessions, 'live session')}.
     Clients lose the locks, leaderships and registrations that these stand for.</p>`
   const steps = usage && usage.nodes > 10_000 && 'That can take several steps, so others may see the subtree partly deleted. '
+  const shown = { top: node, nodes: usage?.nodes ?? 0, zxid: (usage ? counted : ephemerals).zxid ?? '' }
   ask({
     ...question, done: answer => (answer.deleted > 1 ? `${plural(answer.deleted, 'node')} deleted` : 'Node deleted'),
     text: html`${usage ? html`This deletes <b>${plural(usage.nodes, 'node')}</b> with ${size(usage.bytes)} of data. ` : stat.num_children > 0 && 'Everything below it is deleted too. '}${steps}Only a backup can bring it back, or the history, if the members keep one.${held}`,
-    command: deleting(node), run: (command, progress) => prune(command, node, usage?.nodes ?? 0, progress),
+    command: deleting(node),
+    ...(stat.num_children ? { run: (_, progress) => prune(shown, progress) } : { outdated: 'The node has changed or gone meanwhile' }),
   })
 }
 

@@ -5,26 +5,33 @@ import { send } from '../socket.js'
 
 const stepNodes = 1000 // far below the limit of a request, so that other writes needn't wait long
 
+/** @type {Record<string, string>} */
+const refusals = {
+  not_empty: 'The subtree has new nodes. Cancel and count again. If it keeps growing, stop its writers, or run the command above',
+  bad_version: 'The node has changed meanwhile',
+}
+
 /**
- * Sends the command that deletes a subtree. If that is too large for one request, it deletes in steps, from the leaves up, as
- * coord rm does. Each step checks the ETag of the top node. It stops once progress returns false.
- * @type {(command: Command, top: TreeNode, total: number, progress: (text: string) => boolean) => Promise<Answer<any>>}
+ * Deletes the subtree that a dialog has counted at a zxid, and no newer node. If that is too large
+ * for one request, it deletes in steps, from the leaves up, as coord rm does. Each step checks the
+ * top node. It stops once progress returns false.
+ * @type {(shown: {top: TreeNode, nodes: number, zxid: string}, progress: (text: string) => boolean) => Promise<Answer<any>>}
  */
-export async function prune(command, top, total, progress) {
-  const whole = await send(command)
-  if (whole.problem?.code !== 'too_large') return whole
+export async function prune({ top, nodes: total, zxid }, progress) {
+  const url = '/ui/views/delete?' + new URLSearchParams({ path: top.path, mzxid: top.stat.mzxid, counted: zxid })
+  const explained = (/** @type {Problem} */ problem) => refusals[problem.code] ?? sentence(problem.detail)
+
+  const whole = await send({ method: 'POST', url, body: '{}' })
+  if (!whole.problem) return whole
+  if (whole.problem.code !== 'too_large') return { ...whole, problem: { ...whole.problem, detail: explained(whole.problem) } }
   let deleted = 0
 
   /** @type {(paths: string[]) => Promise<Problem | undefined>} */
   async function remove(paths) {
     for (;;) {
       if (!progress(`${count(deleted)} of ${plural(Math.max(total, deleted), 'node')} deleted`)) return { status: 0, code: 'stopped', detail: '' }
-      const txn = { checks: [{ path: top.path, if_match: top.stat.etag }], ops: paths.map(path => ({ op: 'delete', path, recursive: true })) }
-      const { data, problem } = await send({ method: 'POST', url: '/v1/txn', body: JSON.stringify(txn) })
-      if (!problem) {
-        for (const result of data.results) deleted += result.deleted
-        return
-      }
+      const { data, problem } = await send({ method: 'POST', url, body: JSON.stringify({ parts: paths }) })
+      if (!problem) return void (deleted += data.deleted)
       if (problem.status === 429) { // the account's rate; nothing was changed
         await sleep(1000)
         continue
@@ -42,5 +49,5 @@ export async function prune(command, top, total, progress) {
   }
   const problem = await remove([top.path])
   if (!problem) return { status: 200, data: { deleted } }
-  return { status: problem.status, problem: { ...problem, detail: `${plural(deleted, 'node')} deleted, and the others remain. ${sentence(problem.detail)}` } }
+  return { status: problem.status, problem: { ...problem, detail: `${plural(deleted, 'node')} deleted, and the others remain. ${explained(problem)}` } }
 }

@@ -4,15 +4,15 @@ import { sleep, view } from '../live.js'
 import { failure, send } from '../socket.js'
 
 /**
- * Lists the ids first, so an item that fails again isn't retried twice. It stops listing at total,
- * because consumers may keep adding failed items. It stops retrying once progress returns false.
+ * Retries the items that had failed when a dialog counted them, at a zxid. So an item that fails
+ * again isn't retried twice. It stops once progress returns false.
  * @param {string} name
- * @param {number} total
+ * @param {{total: number, zxid: string}} shown
  * @param {(id: string) => Command} retry
  * @param {(text: string) => boolean} progress
  * @returns {Promise<Answer<{retried: number}>>}
  */
-export async function retryAll(name, total, retry, progress) {
+export async function retryAll(name, { total, zxid }, retry, progress) {
   let retried = 0
   const stopped = failure(0, 'stopped', '')
 
@@ -39,9 +39,9 @@ export async function retryAll(name, total, retry, progress) {
     /** @type {Live<{rows: Child[], next?: string}>} */
     const { data, problem } = await step({ url: view('children', { name: `/queues/${name}/failed`, from, limit: 200 }) })
     if (problem) return end(problem)
-    ids.push(...(data?.rows ?? []).map(child => child.name))
+    ids.push(...(data?.rows ?? []).filter(child => BigInt(child.mzxid ?? 0) <= BigInt(zxid)).map(child => child.name))
     from = data?.next ?? ''
-  } while (from && ids.length < total)
+  } while (from && ids.length < total) // consumers may keep adding failed items
 
   for (const id of ids) {
     const { problem } = await step(retry(id))

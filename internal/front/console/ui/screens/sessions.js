@@ -7,12 +7,42 @@ import { eventual, useLive, view } from '../live.js'
 import { Action, Age, Facts, Missing, Name, Section } from '../parts.js'
 import { useRights } from '../rights.js'
 import { go, href } from '../route.js'
+import { failure, send } from '../socket.js'
 import { DetailsHead, ListScreen, Pager } from '../table.js'
+
+/** @typedef {Session & {holds: Page<Hit>}} Holdings */
+
+/** @type {(shown: Holdings, now: Holdings) => boolean} */
+const hasGained = (shown, now) => now.ephemerals > shown.ephemerals ||
+  now.holds.rows.some(h => !shown.holds.rows.some(known => known.name === h.name && known.label === h.label))
+
+/** @type {(shown: Holdings, command: Command) => void} */
+function confirmEnd(shown, command) {
+  const { id } = shown
+  let warned = false
+  ask({
+    title: `End session ${shown.name || id}?`,
+    text: `This deletes ${plural(shown.ephemerals, 'ephemeral node')}. The session’s locks and leaderships pass to the next waiters, and its service instances disappear.`,
+    retype: id, button: 'End the session', done: 'Session ended', command, onDone: () => go('sessions'),
+    outdated: 'This session has ended already',
+
+    // It refuses only once, or nobody could end a session that keeps creating nodes.
+    async run() {
+      const now = await send({ url: `/ui/views/session?name=${id}&offset=${shown.holds.offset}` })
+      if (now.problem) return now
+      if (warned || !hasGained(shown, now.data)) return send(command)
+
+      warned = true
+      const nodes = plural(now.data.ephemerals, 'ephemeral node')
+      return failure(412, 'changed', `Not ended: the session has acquired something meanwhile, and has ${nodes} now. Cancel to look, or confirm again to end it with whatever it holds.`)
+    },
+  })
+}
 
 function Details({ name: id = '' }) {
   const url = '/v1/sessions/' + encodeURIComponent(id)
   const [offset, setOffset] = useState(0)
-  /** @type {Live<Session & {holds: Page<Hit>}>} */
+  /** @type {Live<Holdings>} */
   const { data: session, problem } = useLive(view('session', { name: id, offset }))
   // Only this route has the time left. It needs a leader, and lists all nodes of the session.
   const left = useLive(session && session.ephemerals <= 50 && eventual(url)).data?.time_left
@@ -23,18 +53,13 @@ function Details({ name: id = '' }) {
   }
   useCommands({ title: 'Show this session', url, coord: coord.showSession(id), go: golang`session, _, err := coord.Ask(ctx, client, spec.OfSessions.Read, &spec.SessionName{ID: ${id}})` }, end)
   if (!session) return html`<${Missing} problem=${problem} />`
-  const confirm = () => ask({
-    title: `End session ${session.name || id}?`,
-    text: `This deletes ${plural(session.ephemerals, 'ephemeral node')}. The session’s locks and leaderships pass to the next waiters, and its service instances disappear.`,
-    retype: id, button: 'End the session', done: 'Session ended', command: end, onDone: () => go('sessions'),
-  })
   const facts = {
     ID: html`<code>${id}</code>`, Account: session.account, Identity: session.identity, Opened: date(session.opened), Timeout: duration(milliseconds(session.ttl)),
     'Expires without a keep-alive in': left ? duration(milliseconds(left)) : '–', Metadata: session.metadata,
   }
   return html`
     <${DetailsHead} name=${session.name || id}>
-      ${administer ? html`<${Action} kind="danger" onClick=${confirm}>End…<//>` : known && html`<span class="note">Only an administrator may end it</span>`}
+      ${administer ? html`<${Action} kind="danger" onClick=${() => confirmEnd(session, end)}>End…<//>` : known && html`<span class="note">Only an administrator may end it</span>`}
     <//>
     <${Facts} of=${facts} />
     <${Section} title="What ends with it" />

@@ -1,8 +1,8 @@
 // What the user has typed and not saved. It is kept outside of the components, so that it outlasts
 // new data, a filter, an outage, and a visit to another screen.
 import { asText, editable } from '../../data.js'
-import { authorization } from '../../socket.js'
 import { Store } from '../../store.js'
+import { addDrafts } from '../../unsaved.js'
 import { valueOf } from './commit.js'
 
 /**
@@ -25,10 +25,11 @@ import { valueOf } from './commit.js'
 const empty = { edits: new Map(), open: '', newKey: '', comment: '' }
 const drafts = new Store(/** @type {Map<string, Draft>} */ (new Map()))
 
-// A sign-out drops the drafts, because the next user may lack the right to read their values.
-authorization.listeners.add(header => header || drafts.set(new Map()))
-addEventListener('beforeunload', e => {
-  if (unsavedApps().length) e.preventDefault()
+addDrafts({
+  list: () => [...drafts.value].flatMap(([app, { edits }]) => [...edits]
+    .filter(([, edit]) => edit.to !== edit.from)
+    .map(([key, { to, text }]) => (to === null ? { name: `${app}: delete`, text: key } : { name: `${app}: ${key}`, text: to ?? text }))),
+  clear: () => drafts.set(new Map()),
 })
 
 export const draftOf = (app = '') => drafts.value.get(app) ?? empty

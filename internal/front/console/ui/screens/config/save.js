@@ -63,10 +63,10 @@ function showRow(key = '') {
   row?.scrollIntoView({ block: 'center' })
 }
 
-/** It asks once more, because nothing brings a draft back. A double click is no answer. */
+/** It asks once more, because nothing brings a draft back. */
 function Discard({ app = '' }) {
   const [asking, setAsking] = useState(false)
-  const onClick = (/** @type {MouseEvent} */ e) => (asking && e.detail < 2 ? discard(app) : setAsking(true))
+  const onClick = () => (asking ? discard(app) : setAsking(true))
   return html`
     <button type="button" class="btn ${asking ? 'danger' : 'quiet'}" aria-live="polite"
       onClick=${onClick} onBlur=${() => setAsking(false)}>${asking ? 'Discard all?' : 'Discard…'}</button>`
