@@ -508,6 +508,7 @@ func TestMemberFails(t *testing.T) {
 	c.Kill((own + 2) % 3)
 	p.see(".verdict", "No quorum")
 	p.see(".old", "can’t reach a majority")
+	p.see(".brief code", "coord restore --help")
 	p.visit("locks")
 	p.see("button:disabled", "Break…")
 	p.screenshot("no-quorum")

@@ -3,11 +3,11 @@ import { html, useState } from './shared/preact.js'
 import { Copyable, Sign } from './parts.js'
 
 /**
- * steps are in the order in which to try them.
- * @param {{kind: Severity, text: Content, steps?: {advice: string, command?: string}[], children?: Content}} props
+ * steps are in the order in which to try them. An urgent warning begins open.
+ * @param {{kind: Severity, text: Content, steps?: {advice: string, command?: string}[], urgent?: boolean, children?: Content}} props
  */
-export function Warning({ kind, text, steps = [], children }) {
-  const [open, setOpen] = useState(false)
+export function Warning({ kind, text, steps = [], urgent = false, children }) {
+  const [open, setOpen] = useState(urgent)
 
   return html`<div class="finding brief is-${kind} ${open ? 'open' : ''}">
     <${Sign} kind=${kind} />

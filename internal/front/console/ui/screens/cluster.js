@@ -67,7 +67,8 @@ function HealthWarnings({ findings }) {
   return findings.filter(f => !merged.includes(f)).map(f => {
     const links = linksOf(f)
     const steps = [f, ...links].flatMap(x => x.steps).map(s => ({ advice: sentence(s.advice), command: s.command && coord.repair(s.command) }))
-    return html`<${Warning} key=${`${f.kind} ${f.members}`} kind=${f.severity === 'critical' ? 'bad' : 'warn'} text=${f.problem} steps=${steps}>
+    return html`<${Warning} key=${`${f.kind} ${f.members}`} kind=${f.severity === 'critical' ? 'bad' : 'warn'}
+      text=${f.problem} steps=${steps} urgent=${f.check === 'quorum'}>
       ${links.map(link => html`<p class="note">${link.problem}</p>`)}
       <p class="note">${f.severity} · ${f.check}</p>
     <//>`
