@@ -53,6 +53,10 @@ func TestConsoleDeletesWhatWasCounted(t *testing.T) {
 		t.Errorf("the deletion of 4 nodes has answered %s", a.Body)
 	}
 
+	if a := c.want(400, "ops", c.deletion("/zookeeper")+"{}"); !strings.Contains(a.Body, "is built in") {
+		t.Errorf("the deletion of /zookeeper has answered %s", a.Body)
+	}
+
 	f.s.audit.Flush()
 	if n := strings.Count(log.String(), "delete_recursive"); n < 2 {
 		t.Errorf("the audit log has %d of 2 recursive deletions: %s", n, &log)

@@ -150,6 +150,7 @@ func TestStorageBelongsToOneCluster(t *testing.T) {
 
 	p := open(t, proxy.URL+"/prod/ui/")
 	p.signIn(token)
+	eval[bool](p, "!sessionStorage.setItem('authorization', 'as release 0.10 has kept it')")
 	visit := func(prefix string, cluster *member, user string) {
 		p.do(chromedp.Navigate("about:blank"), chromedp.Navigate(proxy.URL+prefix+"/ui/#access"))
 		p.see(".home", prefix+cluster.shortID())
@@ -164,6 +165,7 @@ func TestStorageBelongsToOneCluster(t *testing.T) {
 	visit("/prod", staging, "Sign in")
 	f.switchTo(production)
 	visit("/prod", production, "ops")
+	p.until("!sessionStorage.getItem('authorization')")
 }
 
 // TestDownloadFromOtherCluster: a proxy leads new requests to another cluster, and keeps the socket.
@@ -186,22 +188,35 @@ func TestDownloadFromOtherCluster(t *testing.T) {
 	p.see(".finding", "There is no connection to this cluster")
 }
 
-// TestWithdrawnToken: the page says what the sign-out has cost.
+// TestWithdrawnToken: the page says what a sign-out costs, and one that the user hasn't chosen
+// leaves the text for copying.
 func TestWithdrawnToken(t *testing.T) {
 	t.Parallel()
 	m := startLate(t, 0)
 	m.commit(map[string]string{"pool": "50"})
-	token := m.addTeam()["shop"]
+	tokens := m.addTeam()
 	m.do("PUT", "/rules/config", `{"acl":[{"scheme":"user","id":"shop","perms":"cdrw"}]}`)
 
 	p := m.open("")
-	p.signIn(token)
+	p.signIn(tokens["shop"])
 	p.visit("config/shop")
 	p.edit("pool", "1")
 	m.do("DELETE", "/accounts/shop/tokens/a", "")
 	p.see(".old", "You were signed out, which has discarded 1 unsaved change. The token is not valid")
 	p.inspectBoth("withdrawn")
 
-	p.click(".old button", "Dismiss")
+	p.click(".finding a", "Sign in")
+	p.fill("[type=password]", tokens["ops"])
+	p.click("button", "Sign in")
+	p.see(row("pool"), "50")
+	p.gone(".save", "")
+	p.click(".old button", "Copy unsaved changes…")
+	p.see(".drafts", "shop: pool1")
+	p.confirm("Close")
+
+	p.edit("pool", "2")
+	p.visit("access")
+	p.click("button", "Sign out, and discard 1 unsaved change")
+	p.see(".user", "Sign in")
 	p.gone(".old", "")
 }

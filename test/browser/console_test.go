@@ -512,6 +512,7 @@ func TestMemberFails(t *testing.T) {
 	p.visit("locks")
 	p.see("button:disabled", "Break…")
 	p.screenshot("no-quorum")
+	open(t, c.Endpoints()[own]).see("header", "Age unknown")
 }
 
 func TestWithCommand(t *testing.T) {

@@ -71,5 +71,15 @@ func TestFailedItems(t *testing.T) {
 	p.resize(400, 800)
 	p.visit("queues/thumbnails")
 	p.within(".below tr", "couldn't resize broken.png", 800)
+	p.within(".home", m.shortID(), 120)
 	p.inspect("failed-phone")
+
+	// An item that fails doesn't take the user away from the waiting ones.
+	m.createMany(0, 50, `"path":"/queues/q00/items/99-%010d"`)
+	p.visit("queues/q00")
+	p.click("[aria-label=Waiting] li:last-child button", "Cancel…")
+	p.confirm("Cancel")
+	m.set("/queues/q00/failed/99-0000000099", "")
+	p.see(".below", "99-0000000099")
+	p.within("[aria-label=Waiting] li:last-child button", "Cancel…", 800)
 }

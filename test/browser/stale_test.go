@@ -86,17 +86,26 @@ func staleActions() []staleAction {
 	return []staleAction{
 		{
 			"break a lock", func(m *member) { m.queueUp("locks", "l", "a", "b") }, "locks/l", opening("Break…", "l"),
-			sending("DELETE", "/locks/l?force"), "Break the lock", "no longer holds the lock",
+			sending("DELETE", "/locks/l?force"), "Break the lock", "That holder no longer has the lock",
 		}, {
 			"transfer", func(m *member) { m.queueUp("elections", "e", "a", "b", "c") }, "elections/e",
 			func(p *page) {
 				p.click("li:nth-child(2) button", "Make leader…")
 				p.see("dialog", "a is asked to stop")
 			},
-			func(m *member) { m.do("DELETE", "/sessions/"+m.firstSession(), "") }, "Transfer", "The leadership has changed",
+			func(m *member) { m.do("DELETE", "/sessions/"+m.firstSession(), "") }, "Transfer", "The leader or the candidates have changed",
+		}, {
+			"transfer to a candidate that has left",
+			func(m *member) {
+				m.queueUp("elections", "e", "a")
+				session = m.session("b")
+				m.hold("/elections/e?candidate=b", session)
+			},
+			"elections/e", opening("Make leader…", ""),
+			func(m *member) { m.do("DELETE", "/sessions/"+session[1], "") }, "Transfer", "The leader or the candidates have changed",
 		}, {
 			"end a session that has got a lock", func(m *member) { session = m.session("idle") }, "sessions", openSession,
-			func(m *member) { m.hold("/locks/l?owner=a", session) }, "End the session", "has 1 ephemeral node now",
+			func(m *member) { m.hold("/locks/l?owner=a", session) }, "End the session", "this is new: Holds lock l",
 		}, {
 			"end a session that has ended", func(m *member) { m.session("idle") }, "sessions", openSession,
 			func(m *member) { m.do("DELETE", "/sessions/"+m.firstSession(), "") }, "End the session", "has ended already",
@@ -127,6 +136,9 @@ func staleActions() []staleAction {
 		}, {
 			"save a node", setting("/n", "1"), "tree//n", func(p *page) { p.click("#edit", ""); p.fill(".editor", "mine") },
 			setting("/n", "theirs"), "Save if still version 0", "somebody else has changed this node",
+		}, {
+			"save a deleted node", setting("/n", "1"), "tree//n", func(p *page) { p.click("#edit", ""); p.fill(".editor", "mine") },
+			sending("DELETE", "/nodes/n"), "Save if still version 0", "somebody has deleted this node",
 		}, {
 			"delete a changed node", setting("/n", "1"), "tree//n", opening("Delete…", "n"), setting("/n", "2"), "Delete", "The node has changed",
 		}, {

@@ -6,7 +6,7 @@ import { Banners } from './banners.js'
 import './clicks.js'
 import { Overlays } from './dialogs.js'
 import { address, home } from './home.js'
-import { oldSince, pulse, useLive } from './live.js'
+import { oldSince, pulse, useLive, wasCurrent } from './live.js'
 import { Age, Flag, Name } from './parts.js'
 import { go, route } from './route.js'
 import { Search } from './search.js'
@@ -55,6 +55,7 @@ addEventListener('keydown', e => {
 
 function Freshness() {
   const [since, zxid, { member }] = [oldSince.use(), position.use(), pulse.use()]
+  if (!wasCurrent.use()) return since ? html`<${Flag} kind="warn">Age unknown<//>` : html`<span class="live">Checking…</span>`
   if (since) return html`<${Flag} kind="warn"><span><${Age} since=${since} /> old</span><//>`
   return html`<span class="live" title="The member that serves this page, and its zxid"><i />Live<span class="wide">on ${member}${zxid && ` · zxid ${zxid}`}</span></span>`
 }

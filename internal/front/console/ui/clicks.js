@@ -21,9 +21,10 @@ addEventListener('click', e => {
   const near = Math.hypot(e.clientX - last.x, e.clientY - last.y) < tapDistance
   const again = e.detail > 1 || (touching && near && e.timeStamp - last.time < tapTime)
 
-  // People click "Next" quickly on purpose. Such a control changes nothing in the cluster.
-  const repeats = e.target instanceof Element ? e.target.closest('[data-repeats]') : null
-  const meant = !again || (repeats && repeats === last.repeats)
+  // Links and rows only lead elsewhere, and people click "Next" quickly on purpose.
+  const control = e.target instanceof Element ? e.target.closest('button, label, input') : null
+  const repeats = control?.closest('[data-repeats]')
+  const meant = !again || !control || (repeats && repeats === last.repeats)
 
   // A label passes the same click on to its field.
   const passedOn = e.timeStamp === last.time

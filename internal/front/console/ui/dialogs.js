@@ -79,7 +79,8 @@ export const Head = ({ children }) => html`<div class="head"><h1>${children}</h1
 export const ask = (/** @type {Question} */ question) => current.set(html`<${Confirmation} key=${{}} ...${question} />`)
 
 const outdatedCodes = [
-  'no_node', 'no_lock', 'no_session', 'session_expired', 'not_holder', 'node_exists', 'not_empty', 'bad_version', 'precondition_failed',
+  'no_node', 'no_lock', 'no_session', 'session_expired', 'not_holder', 'not_leader_candidate',
+  'node_exists', 'not_empty', 'bad_version', 'precondition_failed',
 ]
 
 /**

@@ -13,7 +13,7 @@ export const hints = {
   draining: later,
   rate_limited: `${later} The screen Accounts shows your limits.`,
   no_quorum: 'The screen Cluster shows which members are missing.',
-  quota_exceeded: 'Start the workers of a backlog, delete what isn’t needed, or have the limit raised.',
+  quota_exceeded: 'Make room, or have the limit raised.',
   children_of_ephemeral: 'Create the node elsewhere.',
   internal: 'Look for this request in the member’s log, and report it.',
 }

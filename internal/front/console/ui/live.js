@@ -91,6 +91,8 @@ export const pulse = new Store(/** @type {Pulse} */ ({ member: location.host, no
 export const clock = new Store(Date.now())
 /** The time since which the data may be old; 0 while it is current. */
 export const oldSince = new Store(0)
+/** Until the data has been current once, its age is unknown. */
+export const wasCurrent = new Store(false)
 /** Why the member has refused the user's token. */
 export const signedOut = new Store('')
 
@@ -116,7 +118,10 @@ follow(() => '/ui/views/pulse', ({ data, problem }) => {
   }
   if (!data || !isHome(data)) return // a new member may have joined its cluster by now
   offset = data.now - Date.now()
-  if (data.current) confirmed = Date.now()
+  if (data.current) {
+    confirmed = Date.now()
+    wasCurrent.set(true)
+  }
   pulse.set(data)
   tick()
 })

@@ -28,7 +28,7 @@ export const KeyName = ({ text }) =>
   html`<bdi class="m">${text.split(/(?<=[._])/).map(part => html`${part}<wbr />`)}</bdi>`
 
 /** @param {{since: string | number}} props */
-export const Age = ({ since }) => html`<span title=${date(since)}>${duration(clock.use() - +new Date(since))}</span>`
+export const Age = ({ since }) => html`<span class="age" title=${date(since)}>${duration(clock.use() - +new Date(since))}</span>`
 
 export const SessionLink = ({ id = '' }) => id && html`<a class="m" href=${href('sessions', id)}>${id}</a>`
 

@@ -117,13 +117,14 @@ export function ListScreen(list) {
 }
 
 /**
- * The frame of a list's Below. It takes room from the list, so it brings the selected row back into view.
- * @param {{label: string, children: Content}} props
+ * The frame of a list's Below. It takes room from the list, so it brings the selected row back
+ * into view. If it is late, and appears while the user reads something else, it scrolls nothing.
+ * @param {{label: string, late: boolean, children: Content}} props
  */
-export function BelowList({ label, children }) {
+export function BelowList({ label, late, children }) {
   const section = useRef(/** @type {HTMLElement | null} */ (null))
   useLayoutEffect(() => {
-    if (!route.value.name) return
+    if (late || !route.value.name) return
     document.querySelector('.rows [aria-current=true]')?.scrollIntoView({ block: 'nearest' })
 
     // If the details are below too, the page has scrolled past this section to them.

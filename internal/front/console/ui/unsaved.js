@@ -1,8 +1,10 @@
 // What the user has typed into any editor, and not saved.
+import { signedOut } from './live.js'
 import { authorization } from './socket.js'
 import { Store } from './store.js'
 
-/** @typedef {{list: () => {name: string, text: string}[], clear: () => void}} Drafts */
+/** @typedef {{name: string, text: string}} Change */
+/** @typedef {{list: () => Change[], clear: () => void}} Drafts */
 
 /** @type {Drafts[]} */
 const editors = []
@@ -10,13 +12,18 @@ const editors = []
 export const addDrafts = (/** @type {Drafts} */ drafts) => void editors.push(drafts)
 export const unsaved = () => editors.flatMap(drafts => drafts.list())
 
-/** The number of unsaved changes that the last sign-out has discarded. */
-export const discarded = new Store(0)
+/** The changes that a refused token has taken out of the editors, and why it was refused. */
+export const discarded = new Store({ changes: /** @type {Change[]} */ ([]), reason: '' })
+export const forgetDiscarded = () => discarded.set({ changes: [], reason: '' })
 
-// A sign-out drops the drafts, because the next user may lack the right to read their values.
+// A sign-out drops the drafts, because the next user may lack the right to read their values. A user
+// who hasn't chosen to sign out is probably still there, and may copy them.
 authorization.listeners.add(header => {
-  discarded.set(header ? 0 : unsaved().length)
-  if (!header) editors.forEach(drafts => drafts.clear())
+  if (header) return
+
+  if (signedOut.value) discarded.set({ changes: [...discarded.value.changes, ...unsaved()], reason: signedOut.value })
+  else forgetDiscarded()
+  editors.forEach(drafts => drafts.clear())
 })
 
 addEventListener('beforeunload', e => void (unsaved().length && e.preventDefault()))

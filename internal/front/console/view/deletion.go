@@ -5,6 +5,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -52,7 +53,7 @@ func Delete(ctx context.Context, x handler.Request, in *Deletion) (*Deleted, err
 
 	res, err := x.Do(ctx, txn)
 	if err != nil {
-		return nil, err
+		return nil, errcode.Explain(err, op.BadPath, "%s is built in and can't be deleted", in.Path)
 	}
 	out := &Deleted{}
 	for _, r := range res.Results {

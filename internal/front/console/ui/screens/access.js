@@ -2,13 +2,14 @@ import { html, useState } from '../shared/preact.js'
 import { coord } from '../cli.js'
 import { golang, useCommands } from '../commands.js'
 import { Head } from '../dialogs.js'
-import { sentence } from '../format.js'
+import { plural, sentence } from '../format.js'
 import { escapePath, eventual, signedOut, useLive, view } from '../live.js'
 import { Copyable, Facts, Flag, Missing, PathForm, Section } from '../parts.js'
 import { inWords, permissions, Places } from '../places.js'
 import { go, route } from '../route.js'
 import { authorization, send } from '../socket.js'
 import { Table } from '../table.js'
+import { unsaved } from '../unsaved.js'
 
 /** The ID of a digest identity has a password hash, which doesn't belong on a screen. */
 const nameOf = (/** @type {Identity} */ i) => (i.scheme === 'digest' ? i.id.split(':')[0] : i.id)
@@ -48,8 +49,15 @@ function SignIn() {
     <label>Token of an account, or USER:PASSWORD<input class="input m" name="secret" type="password" autocomplete="current-password" required /></label>
     ${reason && html`<p role="alert" class="bad">${sentence(reason)}</p>`}
     ${!isSecureContext && html`<${Flag} kind="warn">This connection isn’t encrypted<//>`}
-    <div class="line"><button class="btn main">Sign in</button><p class="note">For this tab and this member only.</p></div>
+    <div class="line"><button class="btn main">Sign in</button><p class="note">For this tab and this cluster only.</p></div>
   </form>`
+}
+
+function SignOut() {
+  const { length } = unsaved()
+  return html`<button class="btn pager ${length ? 'danger' : ''}" onClick=${() => authorization.set('')}>
+    Sign out${length > 0 && `, and discard ${plural(length, 'unsaved change')}`}
+  </button>`
 }
 
 /** @param {{path: string, identities: Identity[]}} props */
@@ -103,7 +111,7 @@ export function Access({ name, identities }) {
         <${Section} title="Who am I?" />
         <${Facts} of=${{ [unverified ? 'Name' : 'Signed in as']: html`<b>${userName(identities) ?? 'Nobody'}</b>`, Identities: identities.map(i => html`<p class="m">${label(i)}</p>`) }} />
         ${unverified && html`<p class="note">Nothing was verified: every name and password is accepted. With a wrong password, the rules and ACLs for this name don’t apply to you.</p>`}
-        ${authorization.value ? html`<button class="btn pager" onClick=${() => authorization.set('')}>Sign out</button>` : html`<${SignIn} />`}
+        ${authorization.value ? html`<${SignOut} />` : html`<${SignIn} />`}
       </section>
       <section>
         <${Places} />

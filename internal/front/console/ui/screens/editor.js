@@ -6,7 +6,7 @@ import { asText, editable, tokensOf } from '../data.js'
 import { announce } from '../dialogs.js'
 import { nodeURL } from '../live.js'
 import { Action, Failure, Finding, Flag } from '../parts.js'
-import { send } from '../socket.js'
+import { failure, send } from '../socket.js'
 import { addDrafts } from '../unsaved.js'
 import { compare } from '../words.js'
 import { commitValue, isValue } from './values.js'
@@ -95,6 +95,7 @@ export function Editor({ path, node, app, onClose }) {
     const saved = await (versioned ? commitValue(path, seen.data ?? '', String(body), comment) : send({ ...saving(seen), body: body ?? '' }))
     if (saved.problem) {
       const current = saved.status === 412 ? await send({ url: nodeURL(path) }) : saved
+      if (current.status === 404) return setState(failure(404, 'no_node', 'Not saved: somebody has deleted this node. Copy your text, and create the node again.'))
       return setState({ theirs: current.data ?? theirs, problem: current.problem })
     }
     announce(versioned ? `Saved as version ${saved.data.version} of ${app}` : `Saved as version ${saved.data.stat.version}`)

@@ -47,7 +47,7 @@ const confirmTransfer = (name, leader, to) => ask({
   title: `Make ${to} the leader?`,
   text: html`${leader && html`<bdi>${leader.owner}</bdi> is asked to stop, and the new term begins after that, unless the transfer has to be forced. `}
     The candidates in between go to the end of the wait queue.`,
-  button: 'Transfer', command: transfer(name, to), outdated: 'The leadership has changed meanwhile',
+  button: 'Transfer', command: transfer(name, to), outdated: 'The leader or the candidates have changed meanwhile',
   done: answer => (answer.forced ? 'The transfer was forced: the old leader may still be working' : 'The leader was asked to stop'),
 
   // A transfer has no condition on the term. A leader that begins after this read is asked to stop

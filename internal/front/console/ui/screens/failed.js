@@ -1,5 +1,5 @@
 // The failed items of a queue, below the list of queues.
-import { html, useState } from '../shared/preact.js'
+import { html, useRef, useState } from '../shared/preact.js'
 import { useCommands } from '../commands.js'
 import { count } from '../format.js'
 import { useLive, view } from '../live.js'
@@ -22,7 +22,9 @@ export function FailedItems({ name = '' }) {
   const may = useItemRights(name)
   const first = page?.rows[0]
   useCommands(first && commands.retry(name, first.id), first && commands.drop(name, first.id))
-  if (!first) return null // the queue's details read the same, and show a failure
+  const wasEmpty = useRef(false)
+  wasEmpty.current ||= page?.total === 0
+  if (!page?.total) return null // the queue's details read the same, and show a failure
 
   const questions = questionsFor(name, zxid)
   /** @type {Column<FailedItem>[]} */
@@ -38,7 +40,7 @@ export function FailedItems({ name = '' }) {
   </div>`
   if (may.drop) columns.push({ title: 'Actions', width: 156, class: 'num', cell: actions })
 
-  return html`<${BelowList} label="Failed items">
+  return html`<${BelowList} label="Failed items" late=${wasEmpty.current}>
     <div class="section">
       <h2>Failed items of <bdi>${name}</bdi></h2><span class="note">${count(page.total)}</span>
       ${may.retry && html`<${Action} kind="right" onClick=${questions.retryAll}>Retry all…<//>`}

@@ -25,16 +25,17 @@ export function saveFile(path, extension, content) {
  * @type {(path: string, format: string) => Promise<{problem?: Problem, large?: boolean}>}
  */
 async function download(path, format) {
+  const base = location.origin + prefix // fetch refuses the page's own URL if that has a password
   try {
     // A proxy may lead new connections to another cluster, while the socket stays with this one.
-    const pulse = await fetch('views/pulse?quick')
+    const pulse = await fetch(base + '/ui/views/pulse?quick')
     if (!pulse.ok) return { problem: withHint(await pulse.json()) }
     if ((await pulse.json()).cluster !== home.value) return notConnected()
 
     const url = new URL(exportURL(path, format), location.origin)
     const headers = new Headers({ 'X-Coord-Path': url.pathname }) // or a proxy that decodes could change the name
     if (authorization.value) headers.set('Authorization', authorization.value)
-    const answer = await fetch(url.origin + prefix + url.pathname + url.search, { headers })
+    const answer = await fetch(base + url.pathname + url.search, { headers })
     if (!answer.ok) return { problem: withHint(await answer.json()) }
     const file = await answer.blob()
     saveFile(path, '.' + format, file)

@@ -51,7 +51,7 @@ const previewOf = (/** @type {FailedItem} */ { data }) => (data.trim() ? data : 
 export const ItemData = ({ dir, item }) => html`
   <button class="link cut m" title="Show the whole data" onClick=${() => open(`${dir}/${item.id}`, item.id)}>${previewOf(item)}</button>`
 
-/** @type {(item: FailedItem, effect: string) => Content} */
+/** @type {(item: FailedItem, effect: Content) => Content} */
 const describe = (item, effect) => html`<p class="m cut"><bdi>${previewOf(item)}</bdi></p>${effect}`
 
 /**
@@ -72,23 +72,23 @@ export const questionsFor = (name = '', zxid = '0') => ({
     button: 'Push', done: 'Item pushed', command: v => commands.push(name, v.Data),
   }),
   retry: (/** @type {FailedItem} */ i) => ask({
-    title: `Retry ${i.id}?`, text: describe(i, 'The item goes back into the queue.'),
+    title: `Retry item ${i.id} of ${name}?`, text: describe(i, 'The item goes back into the queue.'),
     button: 'Retry', done: 'Item returned', outdated: 'The item was retried or dropped meanwhile',
     command: commands.retry(name, i.id), run: ifShown(`/queues/${name}/failed/${i.id}`, zxid),
   }),
   drop: (/** @type {FailedItem} */ i) => ask({
-    title: `Drop ${i.id}?`, text: describe(i, 'The item is deleted. This can’t be undone.'),
+    title: `Drop item ${i.id} of ${name}?`, text: describe(i, 'The item is deleted. This can’t be undone.'),
     button: 'Drop', done: 'Item dropped', outdated: 'The item was retried or dropped meanwhile',
     command: commands.drop(name, i.id), run: ifShown(`/queues/${name}/failed/${i.id}`, zxid),
   }),
   cancel: (/** @type {Item} */ i) => ask({
-    title: `Cancel ${i.id}?`, text: describe(i, 'The item is deleted. This can’t be undone.'),
+    title: `Delete item ${i.id} of ${name}?`, text: describe(i, 'The item is deleted. This can’t be undone.'),
     button: 'Delete the item', done: 'Item cancelled', outdated: 'The item no longer waits',
     command: commands.cancel(name, i.id), run: ifShown(`/queues/${name}/items/${i.id}`, zxid),
   }),
   fail: (/** @type {Item} */ i) => ask({
-    title: `Fail ${i.id}?`,
-    text: describe(i, 'The item moves to the failed items, with its data. The worker that has it is told to stop, and can’t acknowledge it. Work that isn’t fenced may go on until the worker notices.'),
+    title: `Fail item ${i.id} of ${name}?`,
+    text: describe(i, html`The item moves to the failed items, with its data. Its worker <bdi>${i.consumer || i.session}</bdi> is told to stop, and can’t acknowledge it. Work that isn’t fenced may go on until the worker notices.`),
     button: 'Fail the item', done: answer => `${answer.id} is among the failed items`, outdated: 'That worker no longer has the item',
     command: commands.fail(name, i.id, i.token),
   }),

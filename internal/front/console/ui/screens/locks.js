@@ -39,12 +39,12 @@ export function LockFindings({ page: { rows, deadlock } }) {
   return html`<${Warning} kind=${deadlock ? 'bad' : 'warn'} ...${{ text, steps }} />`
 }
 
-function Break({ name = '', token = '' }) {
+function Break({ name = '', token = '', owner = '' }) {
   const confirm = () => ask({
     title: `Break ${name}?`,
-    text: `The next waiter gets the lock, and writes with token ${token} are refused. Work that isn’t fenced may go on until the holder notices.`,
+    text: html`${owner && html`<bdi>${owner}</bdi> has to stop. `}The next waiter gets the lock, and writes with the fencing token ${token} are refused. Work that isn’t fenced may go on until the holder notices.`,
     retype: name, button: 'Break the lock', done: 'Lock broken', command: breaking(name, token),
-    outdated: `Token ${token} no longer holds the lock`,
+    outdated: 'That holder no longer has the lock',
   })
   return html`<${Action} kind="danger" onClick=${confirm}>Break…<//>`
 }
@@ -62,11 +62,11 @@ function Details({ name = '' }) {
   if (!lock) return html`<${Missing} problem=${problem} />`
   const { rows: holders, total } = lock.holders
   return html`
-    <${DetailsHead} name=${name}>${token && readOnly}${mayBreak && token && total < 2 && html`<${Break} name=${name} token=${token} />`}<//>
+    <${DetailsHead} name=${name}>${token && readOnly}${mayBreak && token && total < 2 && html`<${Break} name=${name} token=${token} owner=${holders[0]?.owner} />`}<//>
     ${lock.slots ? html`<p class="dim">A semaphore: ${count(total)} of ${count(lock.slots)} slots are taken.</p>` : total > 1 && (lock.mode === 'exclusive'
       ? html`<p><${Flag} kind="warn">${count(total)} clients hold this exclusive lock, because their naming schemes differ.<//></p>`
       : html`<p class="dim">Shared by ${count(total)} readers.</p>`)}
-    ${holders.map(p => html`<${Holder} party=${p} label="Held by" token="Token">${mayBreak && total > 1 && html`<${Break} name=${name} token=${p.token} />`}<//>`)}
+    ${holders.map(p => html`<${Holder} party=${p} label="Held by" token="Token">${mayBreak && total > 1 && html`<${Break} name=${name} token=${p.token} owner=${p.owner} />`}<//>`)}
     ${lock.delayed ? html`<p>The session of <bdi>${lock.delayed.owner}</bdi> was lost. Its lock delay lasts until ${date(lock.delayed.until)}.</p>`
       : !total && html`<p class="dim">${token ? `The minimum hold of token ${token} isn’t over.` : 'The lock is free.'}</p>`}
     <${WaitQueue} title="Wait queue" page=${lock.waiters} onMove=${setOffset} />

@@ -12,9 +12,15 @@ import { DetailsHead, ListScreen, Pager } from '../table.js'
 
 /** @typedef {Session & {holds: Page<Hit>}} Holdings */
 
-/** @type {(shown: Holdings, now: Holdings) => boolean} */
-const hasGained = (shown, now) => now.ephemerals > shown.ephemerals ||
-  now.holds.rows.some(h => !shown.holds.rows.some(known => known.name === h.name && known.label === h.label))
+/**
+ * Returns what a session holds beyond what was shown, or "".
+ * @type {(shown: Holdings, now: Holdings) => string}
+ */
+function gainOf(shown, now) {
+  const added = now.holds.rows.find(h => !shown.holds.rows.some(known => known.name === h.name && known.label === h.label))
+  const nodes = `It has ${plural(now.ephemerals, 'ephemeral node')} now`
+  return added ? `${nodes}, and this is new: ${added.label} ${added.name}` : now.ephemerals > shown.ephemerals ? nodes : ''
+}
 
 /** @type {(shown: Holdings, command: Command) => void} */
 function confirmEnd(shown, command) {
@@ -30,11 +36,11 @@ function confirmEnd(shown, command) {
     async run() {
       const now = await send({ url: `/ui/views/session?name=${id}&offset=${shown.holds.offset}` })
       if (now.problem) return now
-      if (warned || !hasGained(shown, now.data)) return send(command)
+      const gain = gainOf(shown, now.data)
+      if (warned || !gain) return send(command)
 
       warned = true
-      const nodes = plural(now.data.ephemerals, 'ephemeral node')
-      return failure(412, 'changed', `Not ended: the session has acquired something meanwhile, and has ${nodes} now. Cancel to look, or confirm again to end it with whatever it holds.`)
+      return failure(412, 'changed', `Not ended: the session has acquired something meanwhile. ${gain}. Cancel to look, or confirm again to end it with whatever it holds.`)
     },
   })
 }

@@ -57,7 +57,7 @@ function Branch({ dir, level, selected }) {
   }, [wanted, !data])
 
   /** @type {(text: string, to?: string[]) => Content} */
-  const extra = (text, to) => html`<div role="treeitem" class=${to ? 'link' : 'note'} aria-level=${level} aria-selected="false" tabindex="-1" data-repeats
+  const extra = (text, to) => html`<div role="treeitem" class=${to ? 'link' : 'note'} aria-level=${level} aria-selected="false" tabindex="-1"
     style=${indent(level)} onClick=${to && (() => setStarts(to))}><span class="twist" /><span class="cut" title=${text}>${text}</span></div>`
   // A user may have rights below a node that the user can't list.
   const ways = problem?.status === 403 ? waysFrom(dir) : []
