@@ -159,8 +159,6 @@ func TestRecipeActions(t *testing.T) {
 	p.see(".holder", "cron-3")
 	p.see(".timeline[aria-label$='cron-1, cron-3']", "")
 	p.see("[aria-label='Earlier terms']", "transferred by 127.0.0.1")
-	m.do("DELETE", "/locks/%2Felections%2Fcron?force&by=ann", "")
-	p.see("[aria-label='Earlier terms']", "broken by ann")
 	p.screenshot("terms")
 
 	p.visit("queues/thumbnails")

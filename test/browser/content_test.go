@@ -30,7 +30,7 @@ func startMember(t *testing.T) *member {
 // buildCoord returns a folder with the command.
 func buildCoord(t *testing.T) string {
 	dir := t.TempDir()
-	if out, err := exec.Command("go", "build", "-C", "../..", "-ldflags=-s", "-o", dir, "./cmd/coord").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-C", "../..", "-ldflags=-s", "-buildvcs=false", "-o", dir, "./cmd/coord").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	return dir

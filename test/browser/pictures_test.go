@@ -98,6 +98,7 @@ func pictureCluster(t *testing.T) {
 	p.see(".verdict", "Degraded")
 	p.until("/Down for [4-9]/.test(document.body.innerText)")
 	p.gone(".old", "")
+	p.advice("n3 is unreachable", "coord members replace")
 	p.picture("console", 1440, 800)
 }
 
