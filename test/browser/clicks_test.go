@@ -73,6 +73,13 @@ func TestSecondClick(t *testing.T) {
 	p.gone(".editor", "")
 	m.wantData("/url", "mine")
 
+	// A second click takes back a tick.
+	p.click("button", "Upload…")
+	p.mouse("[name=prune]", "", 1)
+	p.see("[name=prune]:checked", "")
+	p.mouse("[name=prune]", "", 2)
+	p.gone("[name=prune]:checked", "")
+
 	// Quick clicks turn pages.
 	p.visit("queues/mail")
 	for nth := range int64(3) {

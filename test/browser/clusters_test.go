@@ -205,14 +205,16 @@ func TestWithdrawnToken(t *testing.T) {
 	p.see(".old", "You were signed out, which has discarded 1 unsaved change. The token is not valid")
 	p.inspectBoth("withdrawn")
 
+	p.click(".old button", "Copy unsaved changes…")
+	p.see(".drafts", "shop: pool1")
+	p.confirm("Close")
+
 	p.click(".finding a", "Sign in")
 	p.fill("[type=password]", tokens["ops"])
 	p.click("button", "Sign in")
 	p.see(row("pool"), "50")
 	p.gone(".save", "")
-	p.click(".old button", "Copy unsaved changes…")
-	p.see(".drafts", "shop: pool1")
-	p.confirm("Close")
+	p.gone(".old", "")
 
 	p.edit("pool", "2")
 	p.visit("access")

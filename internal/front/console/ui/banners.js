@@ -40,7 +40,7 @@ function Connection() {
 function LostDrafts() {
   const { changes, reason } = discarded.use()
   const title = `You were signed out, which has discarded ${plural(changes.length, 'unsaved change')}.`
-  return changes.length > 0 && html`<${Banner} title=${title} text="${sentence(reason)}.">
+  return changes.length > 0 && html`<${Banner} title=${title} text="${sentence(reason)}. Copy what you need before you sign in again.">
     <${CopyChanges} list=${() => changes} /><button class="btn" onClick=${forgetDiscarded}>Dismiss</button>
   <//>`
 }

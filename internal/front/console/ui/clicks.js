@@ -21,7 +21,7 @@ addEventListener('click', e => {
   const near = Math.hypot(e.clientX - last.x, e.clientY - last.y) < tapDistance
   const again = e.detail > 1 || (touching && near && e.timeStamp - last.time < tapTime)
 
-  // Links and rows only lead elsewhere, and people click "Next" quickly on purpose.
+  // Links and rows only lead elsewhere, and people click "Next" or a checkbox twice on purpose.
   const control = e.target instanceof Element ? e.target.closest('button, label, input') : null
   const repeats = control?.closest('[data-repeats]')
   const meant = !again || !control || (repeats && repeats === last.repeats)

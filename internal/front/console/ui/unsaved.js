@@ -17,13 +17,12 @@ export const discarded = new Store({ changes: /** @type {Change[]} */ ([]), reas
 export const forgetDiscarded = () => discarded.set({ changes: [], reason: '' })
 
 // A sign-out drops the drafts, because the next user may lack the right to read their values. A user
-// who hasn't chosen to sign out is probably still there, and may copy them.
+// who hasn't chosen to sign out is probably still there, and may copy them until somebody signs in.
 authorization.listeners.add(header => {
-  if (header) return
-
-  if (signedOut.value) discarded.set({ changes: [...discarded.value.changes, ...unsaved()], reason: signedOut.value })
+  if (!header && signedOut.value) discarded.set({ changes: unsaved(), reason: signedOut.value })
   else forgetDiscarded()
-  editors.forEach(drafts => drafts.clear())
+
+  if (!header) editors.forEach(drafts => drafts.clear())
 })
 
-addEventListener('beforeunload', e => void (unsaved().length && e.preventDefault()))
+addEventListener('beforeunload', e => void ((unsaved().length || discarded.value.changes.length) && e.preventDefault()))

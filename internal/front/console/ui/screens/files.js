@@ -83,7 +83,7 @@ export function upload(path = '') {
     done: d => (differs(d) ? '' : 'Nothing to change'), onDone: (d, v) => differs(d) && confirm(d, !!v.prune),
     text: html`You see the difference before anything changes.
       <label class="pager choose">YAML or JSON, as from a download or coord export<input type="file" name="file" required onInput=${choose} /></label>
-      <label class="line pager"><input type="checkbox" name="prune" />Delete or reset what the file doesn’t have</label>`,
+      <label class="line pager" data-repeats><input type="checkbox" name="prune" />Delete or reset what the file doesn’t have</label>`,
     async run(command) {
       if (!file || file.size > maxUpload) return failure(413, 'too_large', 'the console uploads files of up to 1 MiB; use coord import')
       try {
