@@ -32,7 +32,7 @@ func (p *page) mouse(selector, text string, nth int64) {
 	}
 }
 
-// tap touches an element as Safari reports it: each tap counts as the first. The time and the place
+// tap touches an element as in a browser that counts each tap as the first. The time and the place
 // are those of the event, wherever the element is.
 func (p *page) tap(selector, text string, ms, x int) {
 	p.t.Helper()

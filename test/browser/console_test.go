@@ -47,7 +47,8 @@ func (p *page) advice(warning, command string) {
 	p.see(".brief.open code", command)
 }
 
-// hold keeps the next request with this text or a binary body from the socket, until the page calls release().
+// hold keeps the next request with this text or a binary body from the socket, until the page calls
+// release().
 func (p *page) hold(text string) {
 	p.t.Helper()
 	eval[bool](p, `(send => {

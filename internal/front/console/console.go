@@ -11,7 +11,8 @@
 //	           home.js ties the page to one cluster; a new dialog needs a row in TestStaleActions
 //	web        design tokens, libraries and the content security policy
 //	socket.go  the page's only WebSocket: it carries HTTP requests, and leaves out responses that haven't changed
-//	view       summaries that the API lacks, uploads and deletions, below /ui/views/; they may change with any release
+//	view       summaries that the API lacks, uploads and deletions, below /ui/views/; they may
+//	           change with any release
 //
 // What the state lacks comes from internal/front/vitals: the load of the last hour, the times of events, and lost services. An event has
 // the leader's time if its node still has that, and otherwise the member's. Links to other members assume the same port.

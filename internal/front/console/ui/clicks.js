@@ -1,7 +1,7 @@
 // Ignores input that the user hasn't meant for what it hits. The first half of a double click can
 // put another button under the pointer, or give the same one another meaning.
 
-// Safari counts no taps, so a second tap is recognised by its time and place.
+// A browser needn't count taps as it counts clicks, so time and place identify a second tap.
 const tapTime = 500 // ms
 const tapDistance = 32 // px
 

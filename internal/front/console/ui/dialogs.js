@@ -69,7 +69,7 @@ export const Head = ({ children }) => html`<div class="head"><h1>${children}</h1
  * @property {Command | ((values: Record<string, string>) => Command)} command
  * @property {('Name' | 'Data' | 'Comment')[]} [fields]
  * @property {string} [retype] what the user must type before an action that can't be undone
- * @property {string} [outdated] what it means if the member finds that the target has gone or changed
+ * @property {string} [outdated] what to say if the target has gone or changed
  * @property {(command: Command, progress: (text: string) => boolean, values: Record<string, string>) => Promise<Answer<any>>} [run]
  *   sends the command, if that takes several requests; progress returns false once the dialog is closed
  * @property {(answer: any, values: Record<string, string>) => void} [onDone]
@@ -84,7 +84,7 @@ const outdatedCodes = [
 ]
 
 /**
- * Gives a refusal the question's own words. The member's speak of tokens and versions.
+ * Puts a refusal into the question's words, because the member speaks of tokens and versions.
  * @type {(q: Question, problem?: Problem) => Problem | undefined}
  */
 const explain = ({ outdated }, problem) =>
