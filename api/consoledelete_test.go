@@ -42,6 +42,11 @@ func TestConsoleDeletesWhatWasCounted(t *testing.T) {
 	c.want(400, "ops", stale+`{"parts":["/other"]}`)
 	c.want(200, "shop", stale+`{"parts":["/n/a"]}`)
 
+	// A step that is too large is refused before the search would find the new node.
+	c.want(200, "ops", `PUT /v1/cluster/limits {"changed_nodes":2}`)
+	c.want(413, "shop", stale+`{"parts":["/n/b"]}`)
+	c.want(200, "ops", `PUT /v1/cluster/limits {"changed_nodes":10000}`)
+
 	stale = c.deletion("/n")
 	c.want(200, "ops", "PUT /v1/nodes/n changed")
 	c.want(412, "shop", stale+"{}")

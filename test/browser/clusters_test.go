@@ -131,6 +131,28 @@ func TestSwitchedForward(t *testing.T) {
 	production.wantData("/config/shop/pool", "50")
 }
 
+// TestMemberWithoutClusterID: a member that names no cluster may belong to any.
+func TestMemberWithoutClusterID(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	f := startForward(t, m)
+	p := open(t, f.url)
+	p.see(".home", m.shortID())
+	eval[bool](p, `(parse => {
+		JSON.parse = text => parse(text, (name, value) => (name === 'cluster' ? window.named : value))
+		return true
+	})(JSON.parse)`)
+
+	for id, want := range map[string]string{"''": "hasn’t joined a cluster", "undefined": "its release is too old"} {
+		eval[bool](p, "window.named = "+id+", true")
+		f.switchTo(m)
+		p.see(".old", want)
+	}
+
+	eval[string](p, "window.named = "+quote(m.shortID()))
+	p.gone(".old", "")
+}
+
 // TestStorageBelongsToOneCluster: a token outlasts a reload, and reaches neither a cluster below
 // another path, nor one that has taken the address. A copy of a cluster has the same id.
 func TestStorageBelongsToOneCluster(t *testing.T) {

@@ -104,7 +104,9 @@ func failedPage(ctx context.Context, x handler.Request, q *Query) (out page[spec
 // queueItems shows a queue with the first of its taken and other items.
 func queueItems(ctx context.Context, x handler.Request, q *Query) (any, error) {
 	info, errInfo := readQueue(ctx, x, q.Name, new(20*maxChecked))
-	failed, errFailed := failedPage(ctx, x, q) // for open pages from members of release 0.10
+
+	// Only open pages from members of release 0.10 use the rows. Every page shows the error here.
+	failed, errFailed := failedPage(ctx, x, q)
 	if err := cmp.Or(errInfo, errFailed); err != nil {
 		return nil, err
 	}

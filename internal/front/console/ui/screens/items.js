@@ -93,7 +93,7 @@ export const questionsFor = (name = '', zxid = '0') => ({
     command: commands.fail(name, i.id, i.token),
   }),
 
-  // The screen's zxid is that of the last change of its page, which may be older than its number.
+  // It counts again, because the screen's zxid misses changes among the items of other pages.
   async retryAll() {
     const title = `Retry all failed items of ${name}?`
     const { data, problem, zxid = '0' } = await send({ url: view('failed', { name, limit: 1 }) })
