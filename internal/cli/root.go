@@ -84,7 +84,8 @@ watch --exec) end with the exit code of the program, or with:
   128  plus the number of the signal that ended the program
 
 At a terminal, a command that SIGINT (Ctrl-C) has interrupted cleans up and then dies of that signal, so that its
-script ends too. A shell shows that as 130. serve, dev and lab exit as usual.
+script ends too. A shell shows that as 130. serve, dev and lab exit as usual, and so does a command whose program has
+handled the signal and exits with 0.
 
 serve and dev also end with:
 

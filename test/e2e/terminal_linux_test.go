@@ -21,12 +21,13 @@ import (
 
 // terminalRow is a command. NAME stands for a name of the cell's own.
 type terminalRow struct {
-	name    string
-	before  string // arguments of a command that prepares the cell
-	command string
-	session bool   // it has a session while it waits
-	endless bool   // only a signal ends it
-	stopped string // its exit code after a signal, if that isn't 128 plus the signal's number
+	name     string
+	before   string // arguments of a command that prepares the cell
+	command  string
+	session  bool   // it has a session while it waits
+	ownInput bool   // its program doesn't get the script's input
+	endless  bool   // only a signal ends it
+	stopped  string // its exit code after a signal, if that isn't 128 plus the signal's number
 }
 
 const patientFlags = " --ttl 2m --grace 2m"
@@ -41,12 +42,12 @@ var programRows = []terminalRow{
 	{name: "join", command: "coord groups join NAME" + patientFlags + " -- ./job"},
 	{name: "register", command: "coord services register NAME --port 80" + patientFlags + " -- ./job"},
 	{name: "config", command: "coord config run NAME --grace 2m -- ./job"},
-	{name: "pop", before: "queues push NAME x", command: "coord queues pop NAME" + patientFlags + " -- ./job"},
+	{name: "pop", before: "queues push NAME x", command: "coord queues pop NAME" + patientFlags + " -- ./job", ownInput: true},
 	{
 		name: "worker", before: "queues push NAME x", command: "coord queues pop NAME --keep" + patientFlags + " -- ./job",
-		endless: true, stopped: "0",
+		ownInput: true, endless: true, stopped: "0",
 	},
-	{name: "watch", before: "create /NAME", command: "coord watch /NAME --since 1 --once --exec ./job"},
+	{name: "watch", before: "create /NAME", command: "coord watch /NAME --since 1 --once --exec ./job", ownInput: true},
 }
 
 var waitingRows = []terminalRow{
@@ -79,7 +80,8 @@ var terminalEvents = []terminalEvent{
 	{name: "SIGTERM", signal: syscall.SIGTERM, next: "143"},
 	{name: "hang-up", hangUp: true},
 	{name: "SIGINT", signal: syscall.SIGINT, next: "130"},
-	{name: "caught Ctrl-C", keys: "\x03", catch: "0"},
+	{name: "handled Ctrl-C", keys: "\x03", catch: "0"},
+	{name: "caught Ctrl-C", keys: "\x03", catch: "1"},
 	{name: "caught hang-up", hangUp: true, catch: "0"},
 	{name: "normal end", normal: true, next: "0"},
 	{name: "script is killed", normal: true, orphan: true},
@@ -145,6 +147,11 @@ func TestTerminalPrograms(t *testing.T) {
 						continue
 					}
 
+					cell := terminalCell{row, event, streams.name, shell, prompt, chosen && (r+e)%4 == i}
+					if !cell.hasOneOutcome() {
+						continue
+					}
+
 					t.Run(fmt.Sprintf("%s/%s/%s/%s/prompt=%t", row.name, event.name, streams.name, shell, prompt), func(t *testing.T) {
 						t.Parallel()
 						command, name := row.prepare(t, c)
@@ -160,7 +167,7 @@ func TestTerminalPrograms(t *testing.T) {
 								t.Errorf("the job read the password %q", got)
 							}
 						}
-						playProgram(s, c, row, event, name, streams.line)
+						playProgram(s, c, cell, name)
 					})
 				}
 			}
@@ -168,8 +175,60 @@ func TestTerminalPrograms(t *testing.T) {
 	}
 }
 
-func playProgram(s *terminalScene, c *cluster, row terminalRow, event terminalEvent, name, line string) {
+// terminalCell is one combination of TestTerminalPrograms.
+type terminalCell struct {
+	row            terminalRow
+	event          terminalEvent
+	streams, shell string
+	prompt         bool
+	oldDaemon      bool // the event comes a second after the daemon's start, so that it must stay
+}
+
+func (e terminalEvent) isHandledCtrlC() bool { return e.keys != "" && e.catch == "0" }
+
+// ownsTerminal reports whether Ctrl-C reaches only the program.
+func (c terminalCell) ownsTerminal() bool {
+	switch {
+	case c.row.name == "flock":
+		return false
+	case c.row.ownInput, c.streams == "file", c.streams == "pipe":
+		return c.prompt
+	}
+	return c.streams == "terminal"
+}
+
+// hasOneOutcome is false for two kinds of a handled Ctrl-C. A worker that doesn't get it never ends.
+// And if cat dies of it, bash's choice depends on the order in which the pipeline ends.
+func (c terminalCell) hasOneOutcome() bool {
+	if c.ownsTerminal() {
+		return !c.event.isHandledCtrlC() || !c.row.endless
+	}
+	return !c.event.isHandledCtrlC() || c.streams != "into a pipe" || c.shell != "bash"
+}
+
+// next returns the exit code with which the script goes on, or "" if it must end.
+func (c terminalCell) next() string {
+	next, piped := c.event.next, c.streams == "into a pipe"
+	switch {
+	case c.event.signal == syscall.SIGTERM:
+		next = cmp.Or(c.row.stopped, next)
+	case c.event.isHandledCtrlC():
+		// If the script gets Ctrl-C too, dash ends, and bash does if a command dies of it.
+		dies := slices.Contains([]string{"flock", "worker", "watch"}, c.row.name)
+		if c.ownsTerminal() || (c.shell == "bash" && !dies) {
+			next = "0"
+		}
+	}
+
+	if next != "" && piped {
+		return "0"
+	}
+	return next
+}
+
+func playProgram(s *terminalScene, c *cluster, cell terminalCell, name string) {
 	t, work := s.t, s.pid("work")
+	row, event := cell.row, cell.event
 	_, session, _ := strings.Cut(s.await("job"), " ")
 	held := func() bool {
 		switch {
@@ -182,21 +241,14 @@ func playProgram(s *terminalScene, c *cluster, row terminalRow, event terminalEv
 		return testenv.Alive(s.pid("command")) // it has no grant, or gives that up first
 	}
 
-	next := event.next
-	if event.signal == syscall.SIGTERM {
-		next = cmp.Or(row.stopped, next)
-	}
-	if next != "" && strings.HasSuffix(line, "cat") {
-		next = "0"
-	}
 	s.awaitReading()
+	if cell.oldDaemon {
+		s.awaitSurveys()
+	}
 	event.play(s)
 
 	if event.normal {
-		s.checkSequel(next, false)
-		if !testenv.Alive(work) {
-			t.Error("a daemon hasn't survived the normal end")
-		}
+		s.checkSequel(cell.next(), false)
 	} else {
 		// flock stops nothing, but its lock stays with the work.
 		if row.name != "flock" {
@@ -204,15 +256,26 @@ func playProgram(s *terminalScene, c *cluster, row terminalRow, event terminalEv
 		} else if event.signal != 0 {
 			s.signal("job", syscall.SIGKILL)
 		}
+		ended(t, s.pid("job")) // or the end of its work would be a normal end
 		if !held() {
 			t.Error("the grant has ended while the work runs")
 		}
 	}
 
-	syscall.Kill(work, syscall.SIGKILL)
+	if !event.normal {
+		syscall.Kill(work, syscall.SIGKILL)
+	}
+	if row.name == "flock" { // its lock stays with the daemon too
+		s.signal("daemon", syscall.SIGKILL)
+	}
 	s.until("the grant has ended", func() bool { return !held() })
 	if !event.normal {
-		s.checkSequel(next, event.hangUp)
+		s.checkSequel(cell.next(), event.hangUp)
+	}
+
+	stays := row.name != "flock" && (event.normal || cell.oldDaemon)
+	if stays && !testenv.Alive(s.pid("daemon")) {
+		t.Error("the daemon was stopped")
 	}
 }
 
@@ -298,7 +361,6 @@ func TestTerminalBackgroundPrompt(t *testing.T) {
 	s.press("sesame\n")
 	s.await("job")
 
-	s.signal("work", syscall.SIGKILL)
 	io.WriteString(s.end, "\n")
 	if code := s.await("next"); code != "0" || s.seen["password"] != "sesame" {
 		t.Errorf("the exit code is %s, and the password %q", code, s.seen["password"])

@@ -18,11 +18,13 @@ import (
 	"github.com/coord-kv/coord/test/testenv"
 )
 
-// terminalJob is the program under the grant. Like su, it starts its work in another session. That
-// work takes as long to stop as the test wants. Both use descriptors that they have inherited.
+// terminalJob is the program under the grant. It starts a daemon. Like su, it then starts its work in
+// another session, and waits for it. That work takes as long to stop as the test wants. All use
+// descriptors that they have inherited.
 const terminalJob = `#!/bin/sh
 [ -z "$CATCH" ] || trap "exit $CATCH" INT TERM HUP
-setsid -f sh -c 'trap "echo stopping >&3" TERM; trap "" INT HUP; echo "work $$" >&3; while :; do read x <&5; done' <&- >&- 2>&-
+setsid -f sh -c 'echo "daemon $$" >&3; read x <&5' <&- >&- 2>&-
+setsid sh -c 'trap "echo stopping >&3" TERM; trap "" INT HUP; echo "work $$" >&3; until read end <&4; do :; done' <&- >&- 2>&- &
 if [ "$PROMPT" ]; then
 	stty -echo </dev/tty
 	echo asking >&3
@@ -31,7 +33,7 @@ if [ "$PROMPT" ]; then
 	echo "password $password" >&3
 fi
 echo "job $$ $COORD_SESSION" >&3
-read end <&4
+wait
 `
 
 // terminalScene is a user's interactive shell on a pseudo-terminal, and a script that runs in it.
@@ -85,7 +87,7 @@ func startTerminalScene(t *testing.T, c *cluster, shell, streams, command string
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("events: %v\nscreen:\n%s", s.seen, s.screen.String())
-			for _, name := range []string{"work", "job", "command"} {
+			for _, name := range []string{"daemon", "work", "job", "command"} {
 				if _, ok := s.seen[name]; ok && testenv.Alive(s.pid(name)) {
 					s.signal(name, syscall.SIGKILL)
 				}
@@ -191,6 +193,12 @@ func (s *terminalScene) awaitReading() {
 		}
 		return missing == 0
 	})
+}
+
+// awaitSurveys waits until each supervisor above the job has seen that the daemon has detached.
+func (s *terminalScene) awaitSurveys() {
+	s.await("daemon")
+	testenv.AwaitSurveys(s.t, s.pid("job"))
 }
 
 // checkSequel waits for the end of the command and the script. It checks the exit code with which

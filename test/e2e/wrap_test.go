@@ -33,7 +33,12 @@ func (c *cluster) talking(args ...string) *command { return c.begin(true, args..
 
 func (c *cluster) begin(talking bool, args ...string) *command {
 	c.t.Helper()
-	r := &command{t: c.t, cmd: exec.Command(binary, longLived(args)...)}
+	return c.beginWith(exec.Command(binary, longLived(args)...), talking)
+}
+
+func (c *cluster) beginWith(cmd *exec.Cmd, talking bool) *command {
+	c.t.Helper()
+	r := &command{t: c.t, cmd: cmd}
 	r.cmd.Env = append(os.Environ(), "COORD_ENDPOINTS=http://"+c.members[0].http, "COORD_TIMEOUT="+slowest.String(), "XDG_CONFIG_HOME="+c.t.TempDir())
 	r.cmd.Stderr = &r.errs
 	r.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // without the terminal of whoever runs the tests

@@ -14,9 +14,9 @@
 //   - After Start, the signals SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2 that this process receives are
 //     sent to the group instead, except for Reload. Signals that were ignored when this process started (nohup) remain
 //     ignored in both.
-//   - When Wait returns, no process of the program is running. Processes that are left when the program exits are sent
-//     SIGTERM, and SIGKILL after the grace period. On Linux, daemons (processes with their own session) are left alone,
-//     unless the program was interrupted.
+//   - When Wait returns, the program's work has ended. Processes that are left when the program exits are sent SIGTERM,
+//     unless they have got it already, and SIGKILL after the grace period. On Linux, processes in other sessions are
+//     left alone, unless somebody was still waiting for them when the program was interrupted (daemons.go).
 //   - All processes that the program has started, on Linux including daemons, end after Stop, at the deadline, and
 //     when this process dies. This works even if this process is suspended or was killed by SIGKILL, at whatever moment.
 //   - Orphans of the program are reaped when they end.
@@ -27,12 +27,12 @@
 //   - If only standard input is a terminal, as in a pipeline, the program stays in the process group of this process
 //     (on Linux). So it can read, and the whole pipeline, including this process, receives Ctrl-C and Ctrl-Z.
 //   - Any other program is put in the foreground when it first uses the controlling terminal, as for a password.
-//   - If Ctrl-C has reached only the program, this process and its group get SIGINT when the program has ended.
+//   - If the program fails after a Ctrl-C that has reached only it, this process and its group then get SIGINT.
 //
 // # Limitations
 //
-// Processes of another user (sudo, setuid) can't be signalled: Wait stops waiting for them after
-// ten seconds. If the supervisor is killed by SIGKILL, the group is killed, but not processes that
+// Processes of another user (sudo, setuid) can't be signalled: Wait waits for them only as
+// Command.Grant says. If the supervisor is killed by SIGKILL, the group is killed, but not processes that
 // have left it: Wait gives them the grace period. If this process is killed at the same time, only
 // the program itself is killed. On other systems than Linux, only processes in the group are found,
 // and none if the supervisor and this process are killed together. There, a Ctrl-C that the program
@@ -96,6 +96,15 @@ type Command struct {
 	Reserve  time.Duration
 
 	Secrets []Secret
+
+	// Grant names what the caller holds for the program, such as `lock "nightly"`. If it is set, and a
+	// program that was interrupted or stopped leaves work of another user, Wait returns only after that
+	// work has ended, or after GrantLost. Otherwise it gives up ten seconds after the time of SIGKILL.
+	Grant string
+
+	// Warn prints a line about processes that were stopped in other sessions, or can't be stopped. It
+	// may be nil.
+	Warn func(format string, args ...any)
 }
 
 // Secret is passed to the program in a file that only this user can read, and that is removed when
@@ -111,6 +120,9 @@ type Result struct {
 	Signal syscall.Signal // signal that has ended the program, or 0
 	Reason error          // the reason given to Stop, or ErrTimeOver; nil if the program wasn't stopped
 	CtrlC  bool           // Ctrl-C has reached only the program, so this process has sent SIGINT to its own group
+
+	Handled bool // the program has got SIGINT, and has exited with 0
+	Remains bool // processes that couldn't be stopped still run
 }
 
 // running counts the programs to which signals are forwarded.

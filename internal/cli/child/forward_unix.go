@@ -8,6 +8,8 @@ import (
 	"os/signal"
 	"syscall"
 	"time"
+
+	"github.com/coord-kv/coord/internal/protocol/manual"
 )
 
 // forwarded has the signals that are forwarded to the program.
@@ -40,7 +42,7 @@ func (p *Process) readReports(reports chan<- report, grace time.Duration) {
 		}
 
 		reports <- r
-		if !r.NeedsTerminal {
+		if r.isLast() {
 			return
 		}
 	}
@@ -85,17 +87,32 @@ func (p *Process) forward(grace, drain time.Duration, instead func(*Process)) {
 			tries++
 			retry = p.lend(tries)
 		case r := <-reports:
-			if !r.NeedsTerminal {
+			p.warnOf(r)
+			if r.isLast() {
 				p.last = r
 				p.leave()
 				p.finish()
 				return
 			}
-			if p.terminal != nil && retry == nil {
+			if r.NeedsTerminal && p.terminal != nil && retry == nil {
 				tries = 0
 				retry = p.lend(tries)
 			}
 		}
+	}
+}
+
+// warnOf prints what the supervisor has done differently from what a user may expect.
+func (p *Process) warnOf(r report) {
+	if r.WaitsFor != "" {
+		p.warn("keeping %s until the end of %s, which coord has no permission to stop; see %s",
+			p.grant, r.WaitsFor, manual.Ref("signals.md#jobs-under-sudo"))
+	}
+	if r.Stopped != "" {
+		p.warn("stopped %s in another Unix session; to keep a daemon, see %s", r.Stopped, manual.Ref("signals.md#daemons"))
+	}
+	if r.Remaining != "" {
+		p.warn("left %s running, which coord can't stop; see %s", r.Remaining, manual.Ref("signals.md#processes-that-coord-cant-end"))
 	}
 }
 

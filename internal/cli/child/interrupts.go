@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"syscall"
+	"time"
 )
 
 // interrupts are the signals that ask a program to end.
@@ -20,10 +21,18 @@ const timedOut = 124
 // stopped.
 var cutOff = []int{timedOut, Signalled + int(syscall.SIGKILL), Signalled + int(syscall.SIGTERM)}
 
+// wasStopped reports whether a signal has ended a process, or its own program. SIGPIPE only says that
+// nobody reads its output any more.
+func wasStopped(status syscall.WaitStatus) bool {
+	killed := status.Signaled() && status.Signal() != syscall.SIGPIPE
+	return killed || slices.Contains(cutOff, status.ExitStatus())
+}
+
 // interruption is what the supervisor knows of the interrupts that the program has received.
 //
-// A process in its own session may be a daemon, or a job that su has started. Only the program's
-// end tells them apart: after an interrupt, such a process is unfinished work that needs the grant.
+// After an interrupt, the program's work in other sessions is stopped too. After a normal end it
+// isn't, because "setsid server &" looks like work for as long as its script runs. That is also why
+// a signal that the program ignores, sends to itself or takes for a reload is no interrupt.
 type interruption struct {
 	// ignored is from the last look. After a signal it would be too late to read it, because many
 	// handlers begin by ignoring that signal.
@@ -33,12 +42,18 @@ type interruption struct {
 	ignoredAtEnd atomic.Uint64
 
 	witness   int  // process id, or 0; see startWitness
+	alarm     int  // likewise; see startAlarm
 	isTimeout bool // the program is timeout(1), which sends its signal to its whole group
+
+	lastLook time.Duration // by clock
 
 	witnessed signalSet // pending in the witness at the last look
 	forwarded signalSet // by the supervisor
 	received  signalSet // in any way
 	heeded    signalSet // received while the program may not have ignored it
+
+	handled     bool // see Result
+	leftJobOfSu bool // at the program's end; see hasAbandoned
 
 	// direct holds an interrupt of the supervisor itself, which means that a whole service is being
 	// stopped. Its processes are signalled in turn, so the program may ignore the signal, or exit,
@@ -59,6 +74,11 @@ func (s *supervisor) recordDirect() {
 
 // look records what the program's group has received since the last call.
 func (s *supervisor) look() {
+	if !s.exited && clock() >= s.nextSurvey {
+		s.surveyNow()
+	}
+	now := clock()
+
 	// The ignored signals are read first. Otherwise a signal could come between the two reads, and
 	// the next look would judge it by what its own handler ignores.
 	ignored, alive := signalMask(s.pid, "SigIgn")
@@ -72,22 +92,35 @@ func (s *supervisor) look() {
 			s.receive(sig)
 		}
 	}
-	s.witnessed = pending
+	if len(s.direct) > 0 && !s.ends {
+		s.markWork(s.lastLook - surveyInterval)
+	}
+	s.witnessed, s.lastLook = pending, now
 
 	if alive && !s.exited {
 		s.ignored = ignored
 	}
 }
 
-// endWitness reaps the witness too, because process 1 of a container may never do that.
 func (s *supervisor) endWitness() {
-	if s.witness != 0 {
-		syscall.Kill(s.witness, syscall.SIGKILL)
-		syscall.Wait4(s.witness, nil, 0, nil)
-	}
+	endIdle(s.witness)
 	s.witness, s.witnessed = 0, 0
 }
 
+func (s *supervisor) endAlarm() {
+	endIdle(s.alarm)
+	s.alarm = 0
+}
+
+// endIdle reaps the process too, because process 1 of a container may never do that.
+func endIdle(pid int) {
+	if pid != 0 {
+		syscall.Kill(pid, syscall.SIGKILL)
+		syscall.Wait4(pid, nil, 0, nil)
+	}
+}
+
+// receive records an interrupt that the program's group has got since the last look, or gets now.
 func (s *supervisor) receive(sig syscall.Signal) {
 	if sig == syscall.SIGINT && s.isInteractiveShell() { // Ctrl-C only clears its line
 		return
@@ -98,6 +131,13 @@ func (s *supervisor) receive(sig syscall.Signal) {
 	s.received.add(sig)
 	if sig != s.reload && !(s.ignored & s.ignoredNow()).has(sig) {
 		s.heeded.add(sig)
+	}
+
+	f := s.markWork(s.lastLook - surveyInterval)
+	for _, p := range f {
+		if sig == syscall.SIGTERM && (p.group == s.pid || (s.together && p.group == f[s.witness].group)) {
+			s.recordOf(p).terminated = true
+		}
 	}
 }
 
@@ -126,11 +166,11 @@ func (s *supervisor) forward(sig syscall.Signal) {
 	}
 
 	s.look()
-	typed := s.together && s.wasTyped(sig)
+	arrived := s.together && s.groupHas(sig)
 	s.forwarded.add(sig)
 	s.receive(sig)
 
-	if typed { // many programs would take a second signal as the order to skip their cleanup
+	if arrived { // many programs would take a second signal as the order to skip their cleanup
 		syscall.Kill(-s.pid, sig) // only if the program has left the group, as timeout(1) does
 		return
 	}
@@ -138,14 +178,11 @@ func (s *supervisor) forward(sig syscall.Signal) {
 	s.send(syscall.SIGCONT) // a suspended process wouldn't receive it
 }
 
-// wasTyped reports whether the terminal has sent sig to the caller's whole group. Without a
-// witness, that is the likelier source.
-func (s *supervisor) wasTyped(sig syscall.Signal) bool {
-	if sig != syscall.SIGINT && sig != syscall.SIGQUIT {
-		return false
-	}
+// groupHas reports whether the caller's whole group has got sig, as from the terminal or a shell's
+// kill. Without a witness, that is likely only for the signals of keys.
+func (s *supervisor) groupHas(sig syscall.Signal) bool {
 	if !s.witnessed.has(sig) {
-		return s.witness == 0
+		return s.witness == 0 && (sig == syscall.SIGINT || sig == syscall.SIGQUIT)
 	}
 
 	s.replaceWitness()
@@ -174,17 +211,24 @@ func (s *supervisor) endedBy(sig syscall.Signal) bool {
 	return (s.heeded.has(sig) && !own) || (s.received.has(sig) && s.status != 0)
 }
 
-// interrupted reports whether the program didn't come to a normal end. SIGPIPE only says that
-// nobody reads its output any more.
+// interrupted reports whether the program didn't come to a normal end.
 func (s *supervisor) interrupted() bool {
-	killed := s.status.Signaled() && s.status.Signal() != syscall.SIGPIPE
 	signalled := len(s.direct) > 0 || slices.ContainsFunc(interrupts, s.endedBy)
-	return killed || signalled || slices.Contains(cutOff, s.status.ExitStatus())
+	return signalled || wasStopped(s.status) || s.leftJobOfSu
 }
 
-// gotCtrlC reports whether the program's group got a SIGINT that neither the caller nor timeout(1)
-// has sent. timeout dies of SIGINT only if its time isn't over.
+// endFollowsInterrupt reports whether the program has ended because of an interrupt that was seen,
+// and not by a later one that reached only the program or one of its steps.
+func (s *supervisor) endFollowsInterrupt() bool {
+	return slices.ContainsFunc(interrupts, func(sig syscall.Signal) bool {
+		reports := s.status.Signal() == sig || s.status.ExitStatus() == Signalled+int(sig)
+		return s.heeded.has(sig) && (reports || !wasStopped(s.status))
+	})
+}
+
+// gotCtrlC reports whether the program has failed after a SIGINT for its group that neither the
+// caller nor timeout(1) has sent. timeout dies of SIGINT only if its time isn't over.
 func (s *supervisor) gotCtrlC() bool {
 	timer := s.status.ExitStatus() == timedOut || (s.isTimeout && s.status.Signal() != syscall.SIGINT)
-	return s.endedBy(syscall.SIGINT) && !s.forwarded.has(syscall.SIGINT) && !timer
+	return s.status != 0 && s.received.has(syscall.SIGINT) && !s.forwarded.has(syscall.SIGINT) && !timer
 }

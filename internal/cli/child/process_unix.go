@@ -26,6 +26,8 @@ type Process struct {
 	done       chan struct{} // closed when no process of the program is left
 	in         *json.Decoder
 	pid        int
+	grant      string // see Command
+	warn       func(format string, args ...any)
 
 	// Only forward changes these after the start.
 	terminal   *terminal // nil without one, and if the program is in this process group
@@ -50,6 +52,10 @@ func Start(c Command) (*Process, error) {
 	}
 	program.Env = append(os.Environ(), c.Env...)
 	p := &Process{terminal: terminalOf(c.Stdin, c.Stdout), signals: make(chan os.Signal, 16), done: make(chan struct{})}
+	p.grant, p.warn = c.Grant, c.Warn
+	if p.warn == nil {
+		p.warn = func(string, ...any) {}
+	}
 	in, isFile := c.Stdin.(*os.File)
 	together := isFile && p.terminal == nil && keepsOrphans && isTerminal(in)
 	p.foreground = p.terminal != nil
@@ -63,7 +69,7 @@ func Start(c Command) (*Process, error) {
 	if err == nil {
 		err = p.startProgram(&plan{
 			Path: program.Path, Args: bytesOf(program.Args), Env: bytesOf(program.Environ()), Terminal: p.foreground, Lends: p.terminal.inFront(), Together: together, Grace: c.Grace,
-			Until: until, Reserve: c.Reserve, Reload: c.Reload, Secrets: c.Secrets,
+			Until: until, Reserve: c.Reserve, Reload: c.Reload, Secrets: c.Secrets, KeepsGrant: c.Grant != "",
 		})
 	}
 	if err != nil {
@@ -197,7 +203,7 @@ func (set *signalSet) add(s syscall.Signal) { *set |= 1 << (s - 1) }
 
 // signalMask returns a set of signals from the status of a process, if the system shows that.
 func signalMask(pid int, name string) (set signalSet, known bool) {
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	status, _ := os.ReadFile(procPath(pid, "status"))
 	_, rest, _ := strings.Cut(string(status), "\n"+name+":")
 	_, err := fmt.Sscanf(rest, "%x", &set)
 	reaped := strings.Contains(string(status), "\nThreads:\t0\n") // for a moment, it shows empty sets
@@ -227,6 +233,9 @@ func (p *Process) Stop(reason error, grace time.Duration) {
 	}
 }
 
+// GrantLost ends the wait for processes that can't be stopped; see Command.Grant.
+func (p *Process) GrantLost() { p.order(order{GrantLost: true}) }
+
 // Done is closed when the program has ended and no process of it is left.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
@@ -235,7 +244,7 @@ func (p *Process) Wait() Result {
 	<-p.done
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r := Result{Code: p.last.Status.ExitStatus(), CtrlC: p.last.CtrlC}
+	r := Result{Code: p.last.Status.ExitStatus(), CtrlC: p.last.CtrlC, Handled: p.last.Handled, Remains: p.last.Remaining != ""}
 	if p.last.Status.Signaled() {
 		r.Signal = p.last.Status.Signal()
 		r.Code = Signalled + int(r.Signal)
@@ -251,11 +260,3 @@ func (p *Process) Wait() Result {
 
 // Shell returns the arguments that run a command line in the system's shell.
 func Shell(line string) []string { return []string{"/bin/sh", "-c", line} }
-
-// groupLeft returns the process group as one process if it still has processes.
-func groupLeft(group int) []process {
-	if syscall.Kill(-group, 0) != nil {
-		return nil
-	}
-	return []process{{group, group}}
-}

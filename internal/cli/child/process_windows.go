@@ -184,6 +184,9 @@ func (p *Process) Stop(reason error, grace time.Duration) {
 	}
 }
 
+// GrantLost has no effect, because a job object can end all its processes.
+func (p *Process) GrantLost() {}
+
 // Done is closed when the program has ended and no process of it is left.
 func (p *Process) Done() <-chan struct{} { return p.done }
 

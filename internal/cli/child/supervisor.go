@@ -39,20 +39,25 @@ type plan struct {
 	Reload    syscall.Signal
 	Secrets   []Secret
 
+	KeepsGrant bool // see Command.Grant
+
 	SecretName string // with Secret, from a caller up to release 0.10 whose file has been replaced
 	Secret     []byte
 }
 
-// order is a later message to the supervisor: a signal for the program, a call of Stop or a call of SetDeadline.
+// order is a later message to the supervisor: a signal for the program, or a call of Stop,
+// SetDeadline or GrantLost.
 type order struct {
 	Signal syscall.Signal
 	Stop   bool
 	Grace  time.Duration // for Stop, the time between SIGTERM and SIGKILL
 	Until  time.Duration // for SetDeadline, the time by clock
+
+	GrantLost bool
 }
 
 // report is a message of the supervisor. The first one has the result of starting the program, the
-// last how it has ended. Those in between have only NeedsTerminal.
+// last how it has ended. Those in between have only NeedsTerminal or WaitsFor.
 type report struct {
 	Pid     int
 	Errno   syscall.Errno // why the program couldn't be started
@@ -60,9 +65,16 @@ type report struct {
 	Status  syscall.WaitStatus
 	Why     endReason
 	CtrlC   bool // see gotCtrlC
+	Handled bool // see Result
+
+	Stopped, Remaining string // names of processes; see ending
 
 	NeedsTerminal bool // the program's group is suspended, because it has used the terminal from the background
+
+	WaitsFor string // names of the processes that can't be stopped, and keep the grant
 }
+
+func (r *report) isLast() bool { return !r.NeedsTerminal && r.WaitsFor == "" }
 
 // endReason is the reason why a program has ended.
 type endReason int
@@ -89,6 +101,7 @@ func init() {
 // supervisor is the state of a supervisor process.
 type supervisor struct {
 	pid     int // process id of the program, and of its group
+	session int // of the supervisor; 0 if its leader is outside this PID namespace
 	grace   time.Duration
 	until   time.Duration // when the program must have ended, or 0
 	reserve time.Duration // part of that time between SIGTERM and SIGKILL
@@ -98,11 +111,11 @@ type supervisor struct {
 	together  bool           // see plan
 	innerAsks chan os.Signal // see askOuterCommand
 	asked     bool           // NeedsTerminal was reported, and the program hasn't been continued since
+	underInit bool           // the caller is process 1
 	interruption
+	surveys
+	ending
 
-	why    endReason
-	ends   bool          // the program was told to end, or has ended
-	kill   time.Duration // time of SIGKILL, if ends is set
 	exited bool
 	status syscall.WaitStatus
 }
@@ -125,8 +138,14 @@ func supervise(control *os.File) {
 
 	s := &supervisor{grace: p.Grace, until: p.Until, reserve: p.Reserve, reload: p.Reload, out: out, together: p.Together}
 	s.innerAsks = make(chan os.Signal, 1)
+	s.session, _ = unix.Getsid(0)
+	s.underInit = os.Getppid() == 1
+	s.records = map[int]*record{}
+	s.stopped, s.keepsGrant = family{}, p.KeepsGrant
 	s.recordDirect()
 	defer s.endWitness()
+	defer s.endAlarm()
+
 	r := s.start(&p)
 	out.Encode(&r)
 	if r.Pid == 0 {
@@ -142,7 +161,10 @@ func supervise(control *os.File) {
 	}()
 	go s.reap(children)
 	s.run(orders, children)
-	out.Encode(report{Pid: s.pid, Status: s.status, Why: s.why, CtrlC: s.gotCtrlC()})
+	out.Encode(report{
+		Pid: s.pid, Status: s.status, Why: s.why, CtrlC: s.gotCtrlC(), Handled: s.handled,
+		Stopped: s.stopped.String(), Remaining: s.remaining.String(),
+	})
 }
 
 // start starts the program. It must run on the main thread, because the kernel kills the program when the thread that
@@ -188,6 +210,9 @@ func (s *supervisor) start(p *plan) report {
 		group = 0
 	}
 	s.witness, s.isTimeout = startWitness(group), filepath.Base(p.Path) == "timeout"
+	if p.Lends {
+		s.alarm = startAlarm(pid)
+	}
 	if ignored, _ := signalMask(pid, "SigIgn"); ignored.has(syscall.SIGTTIN) {
 		syscall.Kill(-pid, syscall.SIGCONT) // a child that has prompted before the witness came asks again
 	}
@@ -243,13 +268,9 @@ func (s *supervisor) reap(states chan<- childState) {
 	}
 }
 
-const (
-	// killTimeout is the maximum time that a killed process takes to end. After that, it is taken for one that can't be
-	// ended, such as a program of another user.
-	killTimeout = 10 * time.Second
-	// clockInterval is the maximum time between two readings of the clock, because timers don't run while the machine sleeps.
-	clockInterval = time.Second
-)
+// slowPause is the time between two searches for processes that keep the grant, which may run for
+// hours.
+const slowPause = time.Second
 
 // run returns when no process of the program is left.
 func (s *supervisor) run(orders <-chan order, children <-chan childState) {
@@ -262,13 +283,13 @@ func (s *supervisor) run(orders <-chan order, children <-chan childState) {
 			s.suspended(syscall.SIGTTIN)
 		}
 
-		// The program may heed the next interrupt. In the caller's group, wasTyped needs the
-		// pending signal, and replaces the witness itself.
-		if unheeded := s.received &^ s.heeded; s.witnessed&unheeded != 0 && !s.together {
+		// A pending interrupt would hide the next one. In the caller's group, groupHas needs it, and
+		// replaces the witness itself.
+		if slices.ContainsFunc(interrupts, s.witnessed.has) && !s.together {
 			s.replaceWitness()
 		}
 
-		wait := clockInterval
+		wait := surveyInterval // it is also short enough for timers that stop while the machine sleeps
 		now := clock()
 		if !s.ends && s.until > 0 {
 			if left := s.until - s.reserve - now; left > 0 {
@@ -281,21 +302,20 @@ func (s *supervisor) run(orders <-chan order, children <-chan childState) {
 			wait = min(wait, max(s.deadline()-now, 0))
 		}
 		if s.exited || (s.ends && now >= s.deadline()) {
-			left := s.left()
-			if (s.exited && len(left) == 0) || now >= s.deadline()+killTimeout {
+			if s.stopRest(now) {
 				return
-			}
-			if now >= s.deadline() {
-				s.signal(left, syscall.SIGKILL)
 			}
 			pause = min(2*pause, 100*time.Millisecond)
 			wait = pause
+			if s.saidWait {
+				wait = slowPause
+			}
 		}
 		timer := time.NewTimer(wait)
 		select {
 		case o, ok := <-orders:
 			if !ok {
-				orders = nil
+				orders, s.keepsGrant = nil, false
 				s.end(orphaned, clock()+s.grace)
 				break
 			}
@@ -327,17 +347,11 @@ func (s *supervisor) handle(o order) {
 		s.forward(o.Signal)
 	case o.Stop:
 		s.end(byOrder, clock()+o.Grace)
+	case o.GrantLost:
+		s.keepsGrant = false
 	default:
 		s.until = o.Until
 	}
-}
-
-// deadline returns the time of SIGKILL.
-func (s *supervisor) deadline() time.Duration {
-	if s.until > 0 {
-		return min(s.kill, s.until)
-	}
-	return s.kill
 }
 
 // childChanged handles a change of a child's state.
@@ -345,6 +359,12 @@ func (s *supervisor) childChanged(c childState) {
 	switch {
 	case c.pid == s.witness && !c.status.Stopped():
 		s.witness = 0
+	case c.pid == s.alarm && !c.status.Stopped():
+		s.alarm = 0
+		s.look()
+		if c.status.Signal() == syscall.SIGINT {
+			s.alarm = startAlarm(s.pid)
+		}
 	case c.pid != s.pid:
 	case c.status.Stopped():
 		s.suspended(c.status.StopSignal())
@@ -354,9 +374,11 @@ func (s *supervisor) childChanged(c childState) {
 			s.receive(syscall.SIGINT)
 		}
 		s.endWitness()
+		s.endAlarm()
 		signal.Stop(s.direct) // it first delivers a signal that is on its way through the runtime
 
 		s.exited, s.status = true, c.status
+		s.handled = s.status == 0 && s.received.has(syscall.SIGINT)
 		s.end(byItself, clock()+s.grace)
 	}
 }
@@ -373,42 +395,17 @@ func (s *supervisor) suspended(sig syscall.Signal) {
 	}
 }
 
-// send signals the program's group, or its processes if it has no group of its own.
+// send signals the program's group. If the program has none of its own, send signals its processes,
+// except those that get the signal from a parent, and daemons.
 func (s *supervisor) send(sig syscall.Signal) {
 	s.asked = s.asked && sig != syscall.SIGCONT
-	if syscall.Kill(-s.pid, sig) != nil {
-		s.signal(s.left(), sig)
-	}
-}
-
-// end sends SIGTERM to all processes, unless that was done before, and sets the time of SIGKILL.
-func (s *supervisor) end(why endReason, kill time.Duration) {
-	if s.ends {
-		s.kill = min(s.kill, kill)
+	if syscall.Kill(-s.pid, sig) == nil {
 		return
 	}
-	s.ends = true
-	s.why = why
-	s.kill = kill
-	left := s.left()
-	s.signal(left, syscall.SIGTERM)
-	s.signal(left, syscall.SIGCONT) // a suspended process wouldn't receive SIGTERM
-}
 
-// signal signals the program's group, and processes that have left it.
-func (s *supervisor) signal(left []process, sig syscall.Signal) {
-	group := false
-	for _, p := range left {
-		if p.group == s.pid {
-			group = true
-		} else if p.pid != s.witness { // it must see only what its whole group receives
-			syscall.Kill(p.pid, sig)
-		}
-	}
-	if group {
-		syscall.Kill(-s.pid, sig)
-	}
+	f := s.surveyNow()
+	s.signal(f.running(func(p process) bool {
+		nested := slices.ContainsFunc(f.line(p), func(above process) bool { return above.isSupervisor })
+		return p.pid == s.pid || (p.session == s.session && !nested)
+	}), sig)
 }
-
-// process is the program, or a process that it has started.
-type process struct{ pid, group int }

@@ -57,8 +57,8 @@ func TestSupervisorKilled(t *testing.T) {
 	}
 }
 
-// A process in its own session survives only a normal end of the program.
-func TestDaemonsAndInterrupts(t *testing.T) {
+// Work in its own session survives only a normal end of the program.
+func TestWorkAndInterrupts(t *testing.T) {
 	testenv.NeedPrograms(t, "setsid")
 	for _, test := range []struct {
 		name, script string
@@ -85,11 +85,11 @@ func TestDaemonsAndInterrupts(t *testing.T) {
 		// SIGCONT comes after the witness has started. SIGUSR1 ends a program that has ignored the
 		// signal.
 		p := run(t, child.Command{Grace: patient}, `trap 'exit 0' USR1; trap 'go=1' CONT
-setsid -f sh -c 'echo $$; exec sleep 1000 >&-'
+setsid sh -c 'echo $$; exec sleep 1000 >&-' &
 until [ "$go" ]; do sleep 0.01; done
 `+test.script+`
 echo ready; while :; do sleep 0.01; done`)
-		daemon := p.pid()
+		work := p.pid()
 		p.Signal(syscall.SIGCONT)
 		if test.signal != 0 {
 			p.line()
@@ -98,10 +98,10 @@ echo ready; while :; do sleep 0.01; done`)
 		}
 
 		p.Wait()
-		if alive := testenv.Alive(daemon); alive != test.survives {
-			t.Errorf("%s: the daemon is alive: %t", test.name, alive)
+		if alive := testenv.Alive(work); alive != test.survives {
+			t.Errorf("%s: the work is alive: %t", test.name, alive)
 		} else if alive {
-			syscall.Kill(daemon, syscall.SIGKILL)
+			syscall.Kill(work, syscall.SIGKILL)
 		}
 	}
 }
@@ -113,10 +113,10 @@ func TestInterruptWhileSupervisorLooks(t *testing.T) {
 	for round := range 30 {
 		p := run(t, child.Command{Grace: patient}, `trap 'trap "" INT; sleep 0.01; exit 0' INT
 trap 'go=1' CONT
-setsid -f sh -c 'echo $$; exec sleep 1000 >&-'
+setsid sh -c 'echo $$; exec sleep 1000 >&-' &
 until [ "$go" ]; do sleep 0.01; done
 sleep 0.01; kill -INT 0; sleep 1000`)
-		daemon := p.pid()
+		work := p.pid()
 		p.Signal(syscall.SIGCONT)
 
 		for running := true; running; {
@@ -128,14 +128,14 @@ sleep 0.01; kill -INT 0; sleep 1000`)
 			}
 		}
 
-		if testenv.Alive(daemon) {
-			syscall.Kill(daemon, syscall.SIGKILL)
-			t.Fatalf("round %d: the daemon has survived the interrupt", round)
+		if testenv.Alive(work) {
+			syscall.Kill(work, syscall.SIGKILL)
+			t.Fatalf("round %d: the work has survived the interrupt", round)
 		}
 	}
 }
 
-// An interrupt spares the daemon only if the program still ignores it, or takes it for a reload.
+// An interrupt spares the work only if the program still ignores it, or takes it for a reload.
 func TestHarmlessInterrupts(t *testing.T) {
 	testenv.NeedPrograms(t, "setsid")
 	for _, test := range []struct {
@@ -149,20 +149,20 @@ func TestHarmlessInterrupts(t *testing.T) {
 	} {
 		p := run(t, child.Command{Grace: patient, Reload: syscall.SIGHUP}, `
 trap '' INT; trap : HUP; trap 'go=1' CONT
-setsid -f sh -c 'echo $$; exec sleep 1000 >&-'
+setsid sh -c 'echo $$; exec sleep 1000 >&-' &
 until [ "$go" ]; do sleep 0.01; done
 `+test.script)
-		daemon := p.pid()
+		work := p.pid()
 		p.SetDeadline(time.Time{}) // after each order, the supervisor reads what is ignored
 		p.Signal(syscall.SIGCONT)
 
 		p.Wait()
-		alive := testenv.Alive(daemon)
+		alive := testenv.Alive(work)
 		if alive != test.survives {
-			t.Errorf("%s: the daemon is alive: %t", test.name, alive)
+			t.Errorf("%s: the work is alive: %t", test.name, alive)
 		}
 		if alive {
-			syscall.Kill(daemon, syscall.SIGKILL)
+			syscall.Kill(work, syscall.SIGKILL)
 		}
 	}
 }
@@ -172,10 +172,10 @@ func TestInterruptAfterIgnoredOne(t *testing.T) {
 	testenv.NeedPrograms(t, "setsid")
 	p := run(t, child.Command{Grace: patient}, `trap '' INT; trap 'go=1' CONT
 await() { until [ "$go" ]; do sleep 0.01; done; go=; }
-setsid -f sh -c 'echo $$; exec sleep 1000 >&-'
+setsid sh -c 'echo $$; exec sleep 1000 >&-' &
 await; kill -INT 0; echo ignored
 await; trap 'exit 0' INT; kill -INT 0; sleep 1000`)
-	daemon := p.pid()
+	work := p.pid()
 
 	proceed := func() {
 		p.SetDeadline(time.Time{}) // after each order, the supervisor reads the signals
@@ -186,8 +186,8 @@ await; trap 'exit 0' INT; kill -INT 0; sleep 1000`)
 	proceed()
 
 	p.Wait()
-	if testenv.Alive(daemon) {
-		syscall.Kill(daemon, syscall.SIGKILL)
-		t.Error("the daemon has survived the second interrupt")
+	if testenv.Alive(work) {
+		syscall.Kill(work, syscall.SIGKILL)
+		t.Error("the work has survived the second interrupt")
 	}
 }

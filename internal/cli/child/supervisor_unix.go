@@ -20,6 +20,8 @@ func awaitChild() bool { return false }
 
 func startWitness(int) int { return 0 }
 
+func startAlarm(int) int { return 0 }
+
 func askOuterCommand() {}
 
 func clock() time.Duration {
@@ -28,6 +30,8 @@ func clock() time.Duration {
 	return time.Duration(t.Nano())
 }
 
-func (s *supervisor) left() []process { return groupLeft(s.pid) }
+func (s *supervisor) left() family { return s.groupLeft() }
+
+func (s *supervisor) walk() (_ family, files int) { return s.groupLeft(), 0 }
 
 func storeSecret(data []byte) (string, error) { return secretFile(data) }

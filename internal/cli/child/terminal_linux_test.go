@@ -89,7 +89,7 @@ func TestInterruptOfPipeline(t *testing.T) {
 	caller := exec.Command(os.Args[0])
 	caller.Env = append(os.Environ(), `CHILD_OF_TEST=trap '' TERM; sleep 1000 & echo $! $PPID
 trap 'exit 0' TERM
-setsid -f sh -c 'echo $$; exec sleep 1000 >&-'
+setsid sh -c 'echo $$; exec sleep 1000 >&-' &
 while :; do sleep 0.01; done`)
 	caller.Stdin, caller.SysProcAttr = terminal, &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	out, err := caller.StdoutPipe()
@@ -100,8 +100,8 @@ while :; do sleep 0.01; done`)
 		t.Fatal(err)
 	}
 
-	var sleep, supervisor, daemon int
-	if _, err := fmt.Fscan(out, &sleep, &supervisor, &daemon); err != nil {
+	var sleep, supervisor, work int
+	if _, err := fmt.Fscan(out, &sleep, &supervisor, &work); err != nil {
 		t.Fatal(err)
 	}
 	waitFor(t, "the supervisor has left the group", func() bool {
@@ -113,10 +113,10 @@ while :; do sleep 0.01; done`)
 	syscall.Kill(pid, syscall.SIGSTOP)
 	waitFor(t, "the caller is suspended", func() bool { return testenv.ProcessState(pid) == "T" })
 	syscall.Kill(-pid, syscall.SIGTERM)
-	waitFor(t, "the daemon or the sleep has ended", func() bool { return !testenv.Alive(daemon) || !testenv.Alive(sleep) })
-	if testenv.Alive(daemon) {
-		syscall.Kill(daemon, syscall.SIGKILL)
-		t.Error("the daemon has survived the interrupt")
+	waitFor(t, "the work or the sleep has ended", func() bool { return !testenv.Alive(work) || !testenv.Alive(sleep) })
+	if testenv.Alive(work) {
+		syscall.Kill(work, syscall.SIGKILL)
+		t.Error("the work has survived the interrupt")
 	}
 
 	syscall.Kill(-pid, syscall.SIGKILL)

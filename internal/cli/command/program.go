@@ -22,6 +22,7 @@ func (g *Globals) StartProgram(c child.Command) (*child.Process, error) {
 func (g *Globals) StartHook(c child.Command) (*child.Process, error) {
 	// The program finds the socket too, unless it has credentials, or a library that can't use it.
 	if g.from["endpoints"] == byDataDir {
+		c.Warn = g.Warn
 		return child.Start(c)
 	}
 
@@ -47,6 +48,7 @@ func (g *Globals) start(c child.Command, variables map[string]string) (*child.Pr
 	slices.Sort(env)
 
 	c.Env = append(append(env, c.Env...), "COORD_ENDPOINTS="+g.sharedEndpoints(), outer.Endpoints+"="+g.sharedEndpoints())
+	c.Warn = g.Warn
 	return child.Start(c)
 }
 

@@ -27,6 +27,7 @@ func interruptOf(ctx context.Context) syscall.Signal {
 var (
 	interrupts chan os.Signal // of UntilSignal; nil in a test that runs commands in its own process
 	worker     atomic.Bool    // see LeaveAtHangup
+	handled    atomic.Bool    // see AwaitProgram
 )
 
 // UntilSignal returns a context that ends with SIGINT or SIGTERM. A process calls it once, and
@@ -56,11 +57,23 @@ func UntilSignal() (_ context.Context, finish func(server bool)) {
 
 		// bash goes on with its script after Ctrl-C, unless the command dies of it.
 		sig := interruptOf(ctx)
-		if sig == syscall.SIGHUP || (sig == syscall.SIGINT && !ignored && !server && hasTerminal()) {
+		endsScript := !ignored && !server && !handled.Load()
+		if sig == syscall.SIGHUP || (sig == syscall.SIGINT && endsScript && hasTerminal()) {
 			dieOf(sig)
 		}
 	}
 }
+
+// AwaitProgram waits for the program that this command wraps. If the program has succeeded after
+// Ctrl-C, the calling script goes on, as it would without coord. A worker is interrupted itself.
+func AwaitProgram(p *child.Process) child.Result {
+	r := p.Wait()
+	handled.Store(r.Handled && r.Reason == nil && !worker.Load())
+	return r
+}
+
+// Terminated reports whether SIGTERM has ended ctx.
+func Terminated(ctx context.Context) bool { return interruptOf(ctx) == syscall.SIGTERM }
 
 func hasTerminal() bool {
 	tty, err := os.Open("/dev/tty")

@@ -189,16 +189,17 @@ type job struct {
 }
 
 func (j *job) run(ctx context.Context, o *popFlags) error {
-	x, held := j.x, j.x.Context()
+	x := j.x
 	overdue := fmt.Errorf("not finished within %s", o.jobTimeout)
+	var limit context.Context
 	if o.jobTimeout > 0 {
-		limited, cancel := context.WithTimeoutCause(held, o.jobTimeout, overdue)
+		limited, cancel := context.WithTimeoutCause(context.Background(), o.jobTimeout, overdue)
 		defer cancel()
-		held = limited
+		limit = limited
 	}
 	return o.RunProgram(ctx, j.a, j.s, command.Hold{
 		What: fmt.Sprintf("item %s of queue %q", x.ID, j.queue), See: command.Proposal("queues show", j.queue),
-		Ctx: held, Stdin: bytes.NewReader(x.Data), Drain: o.drain,
+		Ctx: x.Context(), Limit: limit, Stdin: bytes.NewReader(x.Data), Drain: o.drain,
 		Env:     []string{"COORD_QUEUE=" + j.queue, "COORD_ITEM=" + x.ID, fmt.Sprintf("COORD_ITEM_TOKEN=%d", x.Token), fmt.Sprintf("COORD_ITEM_ATTEMPTS=%d", x.Attempts)},
 		Release: func(context.Context) error { return j.settle(ctx, "could not be run") },
 		Ended: func(ctx context.Context, r child.Result) error {

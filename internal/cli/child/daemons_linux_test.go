@@ -1,0 +1,183 @@
+package child_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/coord-kv/coord/internal/cli/child"
+	"github.com/coord-kv/coord/test/testenv"
+)
+
+// sleeper prints its process id, and runs until it gets a signal.
+const sleeper = `sh -c 'echo $$; exec sleep 1000 >&-'`
+
+// checkAlive checks whether a process runs, and ends it.
+func checkAlive(t *testing.T, what string, pid int, want bool) {
+	t.Helper()
+	alive := testenv.Alive(pid)
+	if alive != want {
+		t.Errorf("%s is alive: %t, want %t", what, alive, want)
+	}
+	if alive {
+		syscall.Kill(pid, syscall.SIGKILL)
+	}
+}
+
+// withSu returns a PATH that has a stand-in for su, which needs no root. It runs a script.
+func withSu(t *testing.T) string {
+	dir := t.TempDir()
+	if err := os.Symlink("/bin/sh", filepath.Join(dir, "su")); err != nil {
+		t.Fatal(err)
+	}
+	return "PATH=" + dir + ":" + os.Getenv("PATH")
+}
+
+// Daemons of each form stay after an interrupt, while the work beside them is stopped and named.
+func TestDetachedDaemons(t *testing.T) {
+	testenv.Long(t)
+	testenv.NeedPrograms(t, "setsid")
+	const script = `trap 'exit 124' USR1; trap 'kill -KILL $$' USR2
+setsid -f ` + sleeper + `
+setsid -w sh -c "$SLEEPER &"
+setsid -f sh -c "setsid $SLEEPER; :"
+read x; setsid ` + sleeper + ` &
+wait`
+
+	for _, test := range []struct {
+		name   string
+		end    func(*child.Process)
+		nested bool
+		stay   bool
+	}{
+		{"SIGTERM", func(p *child.Process) { p.Signal(syscall.SIGTERM) }, false, true},
+		{"exit code of timeout", func(p *child.Process) { p.Signal(syscall.SIGUSR1) }, false, true},
+		{"crash", func(p *child.Process) { p.Signal(syscall.SIGUSR2) }, false, true},
+		{"nested", func(p *child.Process) { p.Signal(syscall.SIGTERM) }, true, true},
+		{"lost grant", func(p *child.Process) { p.Stop(errLost, patient) }, false, false},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			in, proceed, err := os.Pipe()
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer in.Close()
+
+			var warnings []string
+			c := child.Command{
+				Stdin: in, Grace: patient, Env: []string{"SLEEPER=" + sleeper, "SELF=" + os.Args[0], "INNER=" + script},
+				Warn: func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) },
+			}
+			program := script
+			if test.nested {
+				program = `CHILD_OF_TEST=$INNER exec "$SELF"`
+			}
+
+			p := run(t, c, program)
+			daemons := []int{p.pid(), p.pid(), p.pid()}
+			testenv.AwaitSurveys(t, daemons[0])
+			proceed.Close()
+			work := p.pid()
+
+			test.end(p.Process)
+			p.Wait()
+			checkAlive(t, "the work", work, false)
+			for i, pid := range daemons {
+				checkAlive(t, fmt.Sprint("daemon ", i), pid, test.stay)
+			}
+
+			named := len(warnings) == 1 && strings.Contains(warnings[0], fmt.Sprintf("stopped process %d (", work))
+			if test.stay && !test.nested && !named {
+				t.Errorf("the warnings are %q, want one that names process %d", warnings, work)
+			}
+		})
+	}
+}
+
+// A handler may start the server again that its script had stopped.
+func TestDaemonOfHandler(t *testing.T) {
+	testenv.Long(t)
+	testenv.NeedPrograms(t, "setsid")
+	p := run(t, child.Command{Grace: patient, Env: []string{"SLEEPER=" + sleeper}}, `
+trap 'echo handling; until [ "$go" ]; do sleep 0.01; done; setsid -w sh -c "$SLEEPER &"; exit 143' TERM; trap 'go=1' CONT
+echo $$; while :; do sleep 0.01; done`)
+	program := p.pid()
+
+	syscall.Kill(-program, syscall.SIGTERM)
+	p.line()
+	testenv.AwaitSurveys(t, program)
+	p.Signal(syscall.SIGCONT)
+
+	daemon := p.pid()
+	p.Wait()
+	checkAlive(t, "the daemon", daemon, true)
+}
+
+// The supervisor gets no signal if a step of the script is stopped. The step's work has then been an
+// orphan for long, but is no daemon.
+func TestStoppedStep(t *testing.T) {
+	testenv.Long(t)
+	testenv.NeedPrograms(t, "setsid", "timeout")
+	for _, test := range []struct {
+		name, step, exit string
+		kill, stays      bool // kill is for the parent of the work
+	}{
+		{"timeout", `timeout -k 1h 2s setsid -f -w ` + sleeper, "124", false, false},
+		{"daemon within its time limit", `timeout 1h setsid -w sh -c "$SLEEPER & sleep 1"`, "124", false, true},
+		{"killed su", `su -c "echo \$\$; setsid $SLEEPER; :"`, "0", true, false},
+		{"su that ends by itself", `su -c 'setsid sh -c "$SLEEPER & sleep 1"; :'`, "124", false, true},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			p := run(t, child.Command{Grace: patient, Env: []string{"SLEEPER=" + sleeper, withSu(t)}},
+				"trap 'exit "+test.exit+"' CONT; "+test.step+"; echo $$; while :; do sleep 0.01; done")
+
+			su := 0
+			if test.kill {
+				su = p.pid()
+			}
+			work := p.pid()
+			if test.kill {
+				testenv.AwaitSurveys(t, work)
+				syscall.Kill(su, syscall.SIGKILL)
+			}
+
+			testenv.AwaitSurveys(t, p.pid())
+			p.Signal(syscall.SIGCONT)
+			p.Wait()
+			checkAlive(t, "the work", work, test.stays)
+		})
+	}
+}
+
+// su kills the shell of its job, reaps it two seconds later, and leaves the shell's child.
+func TestStoppedSu(t *testing.T) {
+	testenv.Long(t)
+	testenv.NeedPrograms(t, "su")
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+
+	p := run(t, child.Command{Grace: patient}, `su nobody -s /bin/sh -c 'echo $PPID; sleep 1000 & echo $!; wait'; exit 0`)
+	su, work := p.pid(), p.pid()
+	syscall.Kill(su, syscall.SIGTERM)
+
+	if r := p.Wait(); r.Code != 0 {
+		t.Errorf("the result is %+v", r)
+	}
+	checkAlive(t, "the work", work, false)
+}
+
+// Process 1 of a container takes the daemons with it, so they get SIGTERM first.
+func TestDaemonsOfProcessOne(t *testing.T) {
+	testenv.Long(t)
+	testenv.NeedPrograms(t, "setsid")
+	cmd := inNamespace(t, `setsid -f sh -c 'trap "echo stopped; exit" TERM; while :; do sleep 0.05; done'; sleep 1; exit 124`, "")
+	cmd.Args = append(cmd.Args[:len(cmd.Args)-4], os.Args[0]) // without the shell
+
+	if out, _ := cmd.Output(); string(out) != "stopped\n" {
+		t.Errorf("the daemon says %q", out)
+	}
+}

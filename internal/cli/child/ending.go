@@ -1,0 +1,158 @@
+//go:build unix
+
+package child
+
+import (
+	"slices"
+	"syscall"
+	"time"
+)
+
+// killTimeout is the maximum time that a killed process takes to end. After that, it is taken for
+// one that hangs in the kernel.
+const killTimeout = 10 * time.Second
+
+// ending is the supervisor's state from the time when the program is told to end, or has ended.
+type ending struct {
+	ends bool
+	why  endReason
+	kill time.Duration // time of SIGKILL
+
+	hasKilled bool
+	stopped   family // processes in other sessions that the supervisor has signalled
+	remaining family // processes that it has given up on
+
+	keepsGrant bool // see Command.Grant
+	saidWait   bool
+}
+
+// end sends SIGTERM, unless that was done before, and sets the time of SIGKILL.
+func (s *supervisor) end(why endReason, kill time.Duration) {
+	if s.ends {
+		s.kill = min(s.kill, kill)
+		return
+	}
+
+	// The end may be the only sign of an interrupt. If it follows from one that was seen, a daemon
+	// that the program's handler has just started is no work.
+	at := s.lastLook - surveyInterval
+	if why == byItself && s.endFollowsInterrupt() {
+		at = never
+	}
+	s.leftJobOfSu = s.hasAbandoned(s.markWork(at))
+
+	s.ends = true
+	s.why = why
+	s.kill = kill
+	left := s.left()
+	if why == byItself {
+		s.terminate(left, s.session)
+	} else {
+		s.signal(left, syscall.SIGTERM)
+	}
+	s.signal(left, syscall.SIGCONT) // a suspended process wouldn't receive SIGTERM
+}
+
+// never is later than every reading of the clock.
+const never = time.Duration(1<<63 - 1)
+
+// deadline returns the time of SIGKILL.
+func (s *supervisor) deadline() time.Duration { return earlier(s.kill, s.until) }
+
+// cutShort reports whether the program was stopped or interrupted.
+func (s *supervisor) cutShort() bool { return s.why != byItself || s.interrupted() }
+
+// mustEnd returns the processes of f that the supervisor stops and waits for.
+func (s *supervisor) mustEnd(f family) family {
+	s.survey(f)
+
+	// The daemons of a container end with its process 1 anyway, and would get no SIGTERM.
+	withDaemons := s.why != byItself || (s.underInit && s.cutShort())
+	withWork := s.cutShort()
+
+	return f.running(func(p process) bool {
+		switch {
+		case !s.isWork(p) && !p.mayStop(): // it may never end
+			return false
+		case p.session == s.session, p.pid == s.pid, withDaemons:
+			return true
+		}
+		return withWork && s.isWork(p)
+	})
+}
+
+// terminate sends SIGTERM to the processes in one session that get it in no other way. Many
+// programs would take a second one as the order to skip their cleanup.
+func (s *supervisor) terminate(left family, session int) {
+	all := left.running(func(p process) bool { return p.session == session })
+	chosen := all.running(func(p process) bool {
+		return !slices.ContainsFunc(left.line(p), func(above process) bool {
+			// The child of a process that has got the signal may be a step of its cleanup.
+			return above.isSupervisor || (above.group == p.group && s.recordOf(above).terminated)
+		})
+	})
+
+	if len(chosen) == len(all) {
+		s.signal(all, syscall.SIGTERM)
+		return
+	}
+	for _, p := range chosen {
+		s.signalOne(p, syscall.SIGTERM)
+	}
+}
+
+// terminateOrphans sends SIGTERM to each other session once it has no parent. Until then, the
+// parent passes its own signal on, as su does.
+func (s *supervisor) terminateOrphans(left family) {
+	due, hasParent := map[int]bool{}, map[int]bool{}
+	for _, p := range left {
+		if p.session != s.session && !s.recordOf(p).terminated {
+			due[p.session] = true
+		}
+		if parent, ok := left[p.parent]; ok && parent.session != p.session {
+			hasParent[p.session] = true
+		}
+	}
+
+	for session := range due {
+		if !hasParent[session] {
+			s.terminate(left, session)
+		}
+	}
+}
+
+// stopRest takes the next step against the processes that are left. It reports whether the
+// supervisor is done.
+func (s *supervisor) stopRest(now time.Duration) (done bool) {
+	if now >= s.deadline() && !s.hasKilled {
+		s.hasKilled = true
+		s.markWork(never) // SIGKILL makes orphans too
+	}
+
+	left := s.left()
+	switch {
+	case s.exited && len(left) == 0:
+		return true
+	case now < s.deadline():
+		s.terminateOrphans(left)
+		return false
+	}
+	s.signal(left, syscall.SIGKILL)
+
+	// What a normal end leaves behind may be a server under nohup, which mustn't keep the grant.
+	foreign := left.running(func(p process) bool { return !p.mayStop() })
+	onlyForeign := len(foreign) > 0 && len(foreign) == len(left)
+	if len(foreign) > 0 && s.keepsGrant && s.cutShort() {
+		if !s.saidWait {
+			s.saidWait = true
+			s.out.Encode(report{WaitsFor: foreign.String()})
+		}
+		return false
+	}
+
+	done = now >= s.deadline()+killTimeout || (onlyForeign && !s.cutShort())
+	if done {
+		s.remaining = left
+	}
+	return done
+}

@@ -1,0 +1,74 @@
+package child_test
+
+import (
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/coord-kv/coord/internal/cli/child"
+	"github.com/coord-kv/coord/test/testenv"
+)
+
+// counter prints "term" for each SIGTERM. After the first, it runs a step that a second would end.
+const counter = `trap 'echo term; got=1' TERM; echo $$
+until [ "$got" ]; do sleep 0.01; done
+sh -c 'echo cleaning; until [ -e "$DONE" ]; do sleep 0.01; done; echo cleaned'`
+
+// A job gets one SIGTERM, although its script dies of the same signal.
+func TestOneSIGTERM(t *testing.T) {
+	testenv.Long(t)
+	testenv.NeedPrograms(t, "setsid")
+	const late = `trap 'until [ -e "$DONE.late" ]; do sleep 0.01; done; exit 1' TERM; `
+
+	for _, test := range []struct {
+		name, script string
+		toGroup      bool // the signal doesn't come through the caller
+	}{
+		{"below a shell", late + `sh -c "$JOB" & wait`, false},
+		{"signal for the group", late + `sh -c "$JOB" & wait`, true},
+		{"below a parent that passes it on", late + `sh -c 'trap "kill \$!" TERM; setsid sh -c "$JOB" & wait; wait' & wait`, false},
+		{"nested", late + `CHILD_OF_TEST=$JOB "$SELF" & wait`, false},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			done := filepath.Join(t.TempDir(), "done")
+			p := run(t, child.Command{Grace: patient, Env: []string{"JOB=" + counter, "DONE=" + done, "SELF=" + os.Args[0]}}, "echo $$; "+test.script)
+			program, job := p.pid(), p.pid()
+
+			if test.toGroup {
+				testenv.AwaitSurveys(t, job)
+				syscall.Kill(-program, syscall.SIGTERM)
+			} else {
+				p.Signal(syscall.SIGTERM)
+			}
+			said := p.line() + " " + p.line()
+
+			os.WriteFile(done+".late", nil, 0o600)
+			waitFor(t, "the script has ended", func() bool { return !testenv.Alive(program) })
+			if testenv.Alive(job) {
+				testenv.AwaitSurveys(t, job)
+			}
+			os.WriteFile(done, nil, 0o600)
+
+			for p.lines.Scan() {
+				said += " " + p.lines.Text()
+			}
+			p.Wait()
+			if said != "term cleaning cleaned" {
+				t.Errorf("the job says %q", said)
+			}
+		})
+	}
+}
+
+// What the forwarded SIGTERM hasn't reached gets one when the program ends.
+func TestSIGTERMForOtherGroups(t *testing.T) {
+	testenv.NeedPrograms(t, "timeout")
+	p := run(t, child.Command{Grace: time.Hour}, `timeout 1h `+sleeper+`; :`)
+	job := p.pid()
+
+	p.Signal(syscall.SIGTERM)
+	p.Wait()
+	checkAlive(t, "the job", job, false)
+}

@@ -1,0 +1,128 @@
+//go:build unix
+
+package child
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// process is the program, or a process that it has started.
+type process struct {
+	pid, parent, group, session int
+
+	name         string
+	isSupervisor bool               // of a nested command
+	started      time.Duration      // by clock, rounded down to a clockTick; 0 if unknown
+	runs         bool               // false for a zombie
+	status       syscall.WaitStatus // of a zombie, if the system shows that
+}
+
+// clockTick is the unit of times in /proc, on all architectures that Go supports.
+const clockTick = 10 * time.Millisecond
+
+// mayStop reports whether this process may signal p, which is false for one of another user.
+func (p process) mayStop() bool { return syscall.Kill(p.pid, 0) != syscall.EPERM }
+
+// family has the descendants of the supervisor, by process id.
+type family map[int]process
+
+// line returns p and its ancestors in the family.
+func (f family) line(p process) []process {
+	line := []process{p}
+	for len(line) < len(f) { // a process id that was reused during the search could make a cycle
+		parent, ok := f[line[len(line)-1].parent]
+		if !ok {
+			break
+		}
+		line = append(line, parent)
+	}
+	return line
+}
+
+// running returns the running processes for which keep is true.
+func (f family) running(keep func(process) bool) family {
+	list := family{}
+	for pid, p := range f {
+		if p.runs && keep(p) {
+			list[pid] = p
+		}
+	}
+	return list
+}
+
+// String names the processes for a message, for example "process 12 (sleep)".
+func (f family) String() string {
+	const limit = 3
+	var names []string
+	for _, pid := range slices.Sorted(maps.Keys(f))[:min(len(f), limit)] {
+		names = append(names, fmt.Sprintf("%d (%s)", pid, strings.Trim(strconv.Quote(f[pid].name), `"`)))
+	}
+
+	switch text := strings.Join(names, ", "); {
+	case len(f) == 0:
+		return ""
+	case len(f) == 1:
+		return "process " + text
+	case len(f) > limit:
+		return fmt.Sprintf("processes %s and %d more", text, len(f)-limit)
+	default:
+		return "processes " + text
+	}
+}
+
+// arguments returns the command line of a process, or one empty word if the system doesn't show it.
+func arguments(pid int) []string {
+	line, _ := os.ReadFile(procPath(pid, "cmdline"))
+	return strings.Split(string(line), "\x00")
+}
+
+func procPath(pid int, names ...string) string {
+	return "/proc/" + strconv.Itoa(pid) + "/" + strings.Join(names, "/")
+}
+
+// signal signals the program's group if f has a process of it, and each other process of f.
+func (s *supervisor) signal(f family, sig syscall.Signal) {
+	group := false
+	for _, p := range f {
+		if p.group == s.pid {
+			group = true
+		} else {
+			s.signalOne(p, sig)
+		}
+	}
+	if group {
+		syscall.Kill(-s.pid, sig)
+	}
+}
+
+func (s *supervisor) signalOne(p process, sig syscall.Signal) {
+	if p.pid == s.witness { // it must see only what its whole group receives
+		return
+	}
+
+	sent := syscall.Kill(p.pid, sig) == nil
+	if sent && s.ends && p.session != s.session && sig != syscall.SIGCONT && len(s.stopped) < maxStopped {
+		s.stopped[p.pid] = p
+	}
+	if sent && sig == syscall.SIGTERM {
+		s.recordOf(p).terminated = true
+	}
+}
+
+// maxStopped limits the processes that are counted for a message.
+const maxStopped = 10_000
+
+// groupLeft returns the program's group as one process if it still has processes.
+func (s *supervisor) groupLeft() family {
+	if syscall.Kill(-s.pid, 0) != nil {
+		return nil
+	}
+	return family{s.pid: {pid: s.pid, group: s.pid, session: s.session, runs: true}}
+}

@@ -1,0 +1,127 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/coord-kv/coord/test/testenv"
+)
+
+// sudoStep runs a step that its command may not signal, as under sudo. It prints its process id.
+const sudoStep = `setpriv --reuid 65534 sh -c 'echo $$; exec sleep 1000 >&- 2>&-'`
+
+// withoutKill runs a command that may not signal other users. That needs no sudoers file.
+func (c *cluster) withoutKill(t *testing.T, args ...string) *command {
+	limited := []string{"--bounding-set", "-kill", "--inh-caps", "-kill"}
+	if os.Geteuid() != 0 || exec.Command("setpriv", append(limited, "true")...).Run() != nil {
+		t.Skip("needs root")
+	}
+
+	r := c.beginWith(exec.Command("setpriv", append(append(limited, binary), args...)...), true)
+	r.t = t
+	return r
+}
+
+// step returns the process id of a sudoStep.
+func (r *command) step() int {
+	pid := r.pid()
+	r.t.Cleanup(func() {
+		if testenv.Alive(pid) {
+			syscall.Kill(pid, syscall.SIGKILL)
+		}
+	})
+	return pid
+}
+
+// awaitLine returns the next line that has these words.
+func (r *command) awaitLine(words string) string {
+	r.t.Helper()
+	for {
+		if line := r.line(); strings.Contains(line, words) {
+			return line
+		}
+	}
+}
+
+// TestJobOfAnotherUser: a job that coord can't stop keeps the grant until it ends, or until the grant
+// is lost.
+func TestJobOfAnotherUser(t *testing.T) {
+	testenv.Long(t)
+	testenv.NeedPrograms(t, "setpriv", "setsid")
+	t.Parallel()
+	c := startSteadyCluster(t, 1)
+	const flags = " -q --ttl 2m --grace 100ms -- sh -c"
+
+	// start runs a script, and waits until the command says that it waits for the step.
+	start := func(t *testing.T, line, script string, interrupt bool) (r *command, step int) {
+		r = c.withoutKill(t, append(strings.Fields(line+flags), script)...)
+		step = r.step()
+		if interrupt {
+			r.cmd.Process.Signal(syscall.SIGTERM)
+		}
+		if said := r.awaitLine("WARNING: keeping"); !strings.Contains(said, fmt.Sprintf("process %d (", step)) {
+			t.Errorf("the command says %q, want it to name process %d", said, step)
+		}
+		return r, step
+	}
+
+	for name, script := range map[string]string{"step": sudoStep + "; :", "session": "setsid -f -w " + sudoStep} {
+		t.Run(name, func(t *testing.T) {
+			r, step := start(t, "lock "+name, script, true)
+			c.command("lock", name, "--try", "--", "true").says(124)
+
+			syscall.Kill(step, syscall.SIGKILL)
+			r.says(143)
+			c.command("lock", name, "--try", "--", "true").says(0)
+		})
+	}
+
+	t.Run("job timeout", func(t *testing.T) {
+		c.command("queues", "push", "jobs", "x").says(0)
+		r, step := start(t, "queues pop jobs --keep --job-timeout 2s", "[ $COORD_ITEM_ATTEMPTS = 1 ] || exec echo second; "+sudoStep+"; :", false)
+		c.command("queues", "pop", "jobs", "--try", "--", "true").says(124)
+
+		syscall.Kill(step, syscall.SIGKILL)
+		r.awaitLine("second")
+		r.cmd.Process.Signal(syscall.SIGTERM)
+		r.says(0)
+	})
+
+	t.Run("lost", func(t *testing.T) {
+		r, step := start(t, "lock lost", sudoStep+"; :", true)
+		c.command("locks", "break", "lost", "--yes").says(0)
+
+		r.awaitLine(fmt.Sprintf("left process %d (sleep) running", step))
+		r.awaitLine("couldn't be stopped")
+		r.says(123)
+	})
+}
+
+// TestDaemonOfAnotherUser: a daemon that coord can't stop neither keeps the grant nor delays the
+// command.
+func TestDaemonOfAnotherUser(t *testing.T) {
+	testenv.Long(t)
+	testenv.NeedPrograms(t, "setpriv", "setsid")
+	t.Parallel()
+	c := startSteadyCluster(t, 1)
+
+	for name, daemon := range map[string]string{"setsid": "setsid -f " + sudoStep, "nohup": "(" + sudoStep + " &)"} {
+		t.Run(name, func(t *testing.T) {
+			r := c.withoutKill(t, "lock", name, "--ttl", "2m", "--grace", "1h", "--", "sh", "-c", daemon+"; exec sleep 1000")
+			testenv.AwaitSurveys(t, r.step())
+			r.cmd.Process.Signal(syscall.SIGTERM)
+			r.says(143)
+		})
+	}
+
+	t.Run("normal end", func(t *testing.T) {
+		script := `setpriv --reuid 65534 sh -c 'sleep 1000 >&- 2>&- & echo $!'`
+		r := c.withoutKill(t, "lock", "normal", "--ttl", "2m", "--grace", "100ms", "--", "sh", "-c", script)
+		r.step()
+		r.says(0)
+	})
+}
