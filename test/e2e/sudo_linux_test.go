@@ -80,6 +80,14 @@ func TestJobOfAnotherUser(t *testing.T) {
 		})
 	}
 
+	t.Run("step that has timed out", func(t *testing.T) {
+		r, step := start(t, "lock timed", "timeout 2 "+sudoStep+" & sleep 3", false)
+		c.command("lock", "timed", "--try", "--", "true").says(124)
+
+		syscall.Kill(step, syscall.SIGKILL)
+		r.says(0)
+	})
+
 	t.Run("job timeout", func(t *testing.T) {
 		c.command("queues", "push", "jobs", "x").says(0)
 		r, step := start(t, "queues pop jobs --keep --job-timeout 2s", "[ $COORD_ITEM_ATTEMPTS = 1 ] || exec echo second; "+sudoStep+"; :", false)
@@ -101,22 +109,30 @@ func TestJobOfAnotherUser(t *testing.T) {
 	})
 }
 
-// TestDaemonOfAnotherUser: a daemon that coord can't stop neither keeps the grant nor delays the
-// command.
+// TestDaemonOfAnotherUser: a daemon that coord can't stop doesn't keep the grant.
 func TestDaemonOfAnotherUser(t *testing.T) {
 	testenv.Long(t)
 	testenv.NeedPrograms(t, "setpriv", "setsid")
 	t.Parallel()
 	c := startSteadyCluster(t, 1)
 
-	for name, daemon := range map[string]string{"setsid": "setsid -f " + sudoStep, "nohup": "(" + sudoStep + " &)"} {
-		t.Run(name, func(t *testing.T) {
-			r := c.withoutKill(t, "lock", name, "--ttl", "2m", "--grace", "1h", "--", "sh", "-c", daemon+"; exec sleep 1000")
+	for _, test := range []struct{ name, grace, script string }{
+		{"setsid", "1h", "setsid -f " + sudoStep},
+		{"nohup", "100ms", "(" + sudoStep + " &)"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			r := c.withoutKill(t, "lock", test.name, "--ttl", "2m", "--grace", test.grace, "--", "sh", "-c", test.script+"; exec sleep 1000")
 			testenv.AwaitSurveys(t, r.step())
 			r.cmd.Process.Signal(syscall.SIGTERM)
 			r.says(143)
 		})
 	}
+
+	t.Run("started after a killed step", func(t *testing.T) {
+		r := c.withoutKill(t, "lock", "late", "--ttl", "2m", "--grace", "100ms", "--", "sh", "-c", "echo $(setsid -f "+sudoStep+"); exit 137")
+		r.step()
+		r.says(137)
+	})
 
 	t.Run("normal end", func(t *testing.T) {
 		script := `setpriv --reuid 65534 sh -c 'sleep 1000 >&- 2>&- & echo $!'`

@@ -543,3 +543,25 @@ func TestNobodyAnswers(t *testing.T) {
 		t.Errorf("the command printed %q", said)
 	}
 }
+
+// TestWatchStopsItsProgramOnce: the watch stops its program after an interrupt, so it mustn't
+// forward the signal too. The program would die of this one.
+func TestWatchStopsItsProgramOnce(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	c := startSteadyCluster(t, 1)
+	c.command("create", "/first").says(0)
+	c.command("create", "/watched").says(0)
+
+	script := `trap 'echo term' TERM; trap 'echo end; exit' USR1; echo ready; while :; do sleep 0.01; done`
+	r := c.command("watch", "/watched", "--since", "1", "--exec", "sh", "--", "-c", script)
+	for r.line() != "ready" {
+	}
+
+	r.cmd.Process.Signal(syscall.SIGINT)
+	first := r.line()
+	r.cmd.Process.Signal(syscall.SIGUSR1)
+	if rest, _ := r.ends(); first != "term" || rest != "end\n" {
+		t.Errorf("the program says %q and %q", first, rest)
+	}
+}

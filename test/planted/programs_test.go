@@ -11,10 +11,10 @@ var programBugs = []bug{
 		{"internal/cli/child/daemons.go", `case !hasParent, parent.isSupervisor:`, `case !hasParent:`},
 	}, "internal/cli/child:TestDetachedDaemons"},
 	{"handler-daemon-stopped", "a daemon that a handler starts is stopped", []edit{
-		{"internal/cli/child/ending.go", `at = never`, `at = 0`},
-	}, "internal/cli/child:TestDaemonOfHandler"},
+		{"internal/cli/child/daemons.go", `explained := s.endFollowsInterrupt()`, `explained := false`},
+	}, "internal/cli/child:TestChildrenOfHandler"},
 	{"timed-out-work-stays", "work that a timeout has cut off is taken for a daemon", []edit{
-		{"internal/cli/child/daemons.go", `r.limit != 0 && r.limit <= now`, `false`},
+		{"internal/cli/child/timeouts.go", `r.mark, r.timedOut = work, true`, `r.timedOut = true`},
 	}, "internal/cli/child:TestStoppedStep"},
 	{"job-of-su-stays", "the job of a killed su is taken for a daemon", []edit{
 		{"internal/cli/child/daemons.go", `p.runs && r.underSu && !isSu(parent)`, `false`},
@@ -25,7 +25,4 @@ var programBugs = []bug{
 	{"sigterm-beside-parent", "a job gets SIGTERM from its parent and from the supervisor", []edit{
 		{"internal/cli/child/ending.go", `hasParent[p.session] = true`, `hasParent[p.session] = false`},
 	}, "internal/cli/child:TestOneSIGTERM"},
-	{"sudo-job-loses-grant", "a job of another user runs on beside the next holder", []edit{
-		{"internal/cli/child/process_unix.go", `KeepsGrant: c.Grant != ""`, `KeepsGrant: false`},
-	}, "test/e2e:TestJobOfAnotherUser"},
 }

@@ -17,7 +17,7 @@
 //   - When Wait returns, the program's work has ended. Processes that are left when the program exits are sent SIGTERM,
 //     unless they have got it already, and SIGKILL after the grace period. On Linux, processes in other sessions are
 //     left alone, unless somebody was still waiting for them when the program was interrupted (daemons.go).
-//   - All processes that the program has started, on Linux including daemons, end after Stop, at the deadline, and
+//   - All processes that the program has started, on Linux including daemons, end after Stop (but see ErrInterrupted), at the deadline, and
 //     when this process dies. This works even if this process is suspended or was killed by SIGKILL, at whatever moment.
 //   - Orphans of the program are reaped when they end.
 //   - If this process is in the foreground of a terminal, and standard input and output are that terminal, the program
@@ -70,6 +70,9 @@ const secretName = "coord-session-"
 
 // ErrTimeOver is the reason if a program was stopped for its deadline. Start returns it if that would happen at once.
 var ErrTimeOver = errors.New("its time was over")
+
+// ErrInterrupted is a reason for Stop that spares daemons, like a forwarded interrupt.
+var ErrInterrupted = errors.New("the command was interrupted")
 
 // Command describes a program to run.
 type Command struct {

@@ -4,9 +4,6 @@ package child
 
 import (
 	"maps"
-	"slices"
-	"strconv"
-	"strings"
 	"time"
 )
 
@@ -18,7 +15,8 @@ import (
 // interrupt it marks all that hadn't detached before.
 //
 // The answer matters for processes in other sessions, of which only work is stopped, and for those
-// of other users, of which only work keeps the grant. Whatever is in doubt counts as work.
+// of other users, of which only work keeps the grant. Whatever is in doubt is stopped, but keeps no
+// grant, because a daemon would keep it for ever.
 
 const (
 	// surveyInterval is the minimum time between two surveys. It is also how long before an
@@ -27,31 +25,50 @@ const (
 
 	// pausePerFile spaces the surveys of a large program, so that they take about 1% of a core.
 	pausePerFile = 2 * time.Millisecond
+	longestPause = time.Second
+
+	// longWait is how long somebody must have waited for a process to suggest that it is a job. Most
+	// daemons detach sooner.
+	longWait = time.Second
 
 	// forgetAfter is the number of surveys for which a record outlasts its processes. A survey can
 	// miss a process that is just getting a new parent.
 	forgetAfter = 5
 )
 
+// mark says whether a process was work at an interrupt.
+type mark int
+
+const (
+	unmarked mark = iota
+	maybeWork
+	work
+)
+
 // record is what the surveys have shown of one process in the supervisor's session, or of another
 // session as a whole.
 type record struct {
 	seen     int           // number of the last survey that has found it
-	detached time.Duration // since when nobody waits for it, by clock, or 0
-	limit    time.Duration // when a timeout(1) above it expires, by clock, or 0
-	underSu  bool          // su has been the parent of the session's leader
+	found    time.Duration // time of the first one, by clock
+	detached time.Duration // since when nobody waits for it, or 0
+	limit    time.Duration // when a timeout(1) above it expires, or 0
 
-	interrupted bool // it hadn't detached before an interrupt
-	abandoned   bool // su has been stopped, and has left this part of its job behind
-	terminated  bool // it has got SIGTERM
+	programsChild int  // the process of which the program has been the parent, or 0
+	underSu       bool // su has been the parent of the session's leader
+	abandoned     bool // see followStep
+	timedOut      bool // its limit has expired while somebody waited for it
+
+	mark       mark
+	terminated bool // it has got SIGTERM
 }
 
 // surveys is the supervisor's memory of the program's processes.
 type surveys struct {
-	records    map[int]*record // by process id or session id
-	count      int
-	nextSurvey time.Duration
-	lastMark   time.Duration // time of the last call of markWork, or 0
+	records     map[int]*record // by process id or session id
+	count       int
+	nextSurvey  time.Duration
+	lastMark    time.Duration // a process that began earlier, and is found only now, is work
+	hasTimedOut bool          // a timeout(1) in the program has expired
 }
 
 // recordOf returns the record of p. A process that starts a session keeps its record, because the
@@ -62,8 +79,10 @@ func (s *supervisor) recordOf(p process) *record {
 		id = p.pid
 	}
 	if s.records[id] == nil {
-		missed := p.started+clockTick < s.lastMark
-		s.records[id] = &record{seen: s.count, interrupted: missed}
+		s.records[id] = &record{seen: s.count, found: clock()}
+		if p.started+clockTick < s.lastMark {
+			s.records[id].mark = work
+		}
 	}
 	return s.records[id]
 }
@@ -71,35 +90,37 @@ func (s *supervisor) recordOf(p process) *record {
 // isWork reports whether p, in the last survey, was work and not a daemon.
 func (s *supervisor) isWork(p process) bool {
 	r := s.recordOf(p)
-	return r.detached == 0 || r.interrupted
+	return r.detached == 0 || r.mark != unmarked
 }
 
 // surveyNow surveys the processes, and returns them.
 func (s *supervisor) surveyNow() family {
 	f, files := s.walk()
 	s.survey(f)
-	s.nextSurvey = clock() + max(surveyInterval, time.Duration(files)*pausePerFile)
+	s.nextSurvey = clock() + min(max(surveyInterval, time.Duration(files)*pausePerFile), longestPause)
 	return f
 }
 
 // survey brings the records up to date.
 func (s *supervisor) survey(f family) {
+	now := clock()
+	s.markTimedOut(now)
 	s.count++
-	awaited, now := s.awaited(f), clock()
+	awaited := s.awaited(f)
 
 	for _, p := range f {
 		r := s.recordOf(p)
 		r.seen = s.count
-		s.followSu(p, f[p.parent])
+		if p.parent == s.pid {
+			r.programsChild = p.pid
+		}
+		s.followStep(p, f[p.parent])
 
 		switch {
 		case awaited[r]:
 			r.detached, r.limit = 0, earlier(r.limit, timeLimit(f.line(p)))
 		case r.detached == 0:
-			// The supervisor doesn't see the signal of a timeout(1) in a script, and the script may
-			// clean up for long before it passes the exit code on.
 			r.detached = now
-			r.interrupted = r.interrupted || (r.limit != 0 && r.limit <= now)
 		}
 	}
 
@@ -120,7 +141,7 @@ func (s *supervisor) awaited(f family) map[*record]bool {
 			return false
 		}
 		above := s.recordOf(parent)
-		return awaited[above] || above.interrupted
+		return awaited[above] || above.mark != unmarked
 	}
 
 	// Each round gets at least one generation further.
@@ -137,18 +158,27 @@ func (s *supervisor) awaited(f family) map[*record]bool {
 
 func isSu(p process) bool { return p.name == "su" || p.name == "runuser" }
 
-// followSu notices that su was stopped, whoever has done that. su then kills only the leader of its
-// job's session. After SIGKILL, it leaves even that.
-func (s *supervisor) followSu(p, parent process) {
-	if p.pid != p.session {
-		return
+// followStep notices that a stopped step of the program has left p behind. Such a process must end
+// before the grant does, even if the program goes on to a normal end.
+//
+// A stopped su kills only the leader of its job's session, and after SIGKILL not even that. sudo
+// passes the signal of timeout(1) only to its own child.
+func (s *supervisor) followStep(p, parent process) {
+	r := s.recordOf(p)
+	abandoned := r.timedOut && (r.underSu || !p.mayStop())
+	if parent.pid != 0 && s.recordOf(parent).abandoned && p.mayStop() {
+		abandoned = true
 	}
 
-	r := s.recordOf(p)
-	outlivesSu := p.runs && r.underSu && !isSu(parent)
-	r.underSu = r.underSu || isSu(parent)
-	if outlivesSu || (r.underSu && !p.runs && wasStopped(p.status)) {
-		r.abandoned, r.interrupted = true, true
+	if p.pid == p.session {
+		outlivesSu := p.runs && r.underSu && !isSu(parent)
+		r.underSu = r.underSu || isSu(parent)
+		abandoned = abandoned || outlivesSu || (r.underSu && !p.runs && wasStopped(p.status))
+	}
+
+	if abandoned {
+		r.mark = work
+		r.abandoned = r.abandoned || !s.ends // "su -c server &" is stopped only after the end
 	}
 }
 
@@ -159,50 +189,36 @@ func (s *supervisor) markWork(at time.Duration) family {
 	s.lastMark = began
 
 	for _, r := range s.records {
-		r.interrupted = r.interrupted || r.detached == 0 || r.detached > at
+		if r.detached == 0 || r.detached > at {
+			r.mark = work
+		}
 	}
 	return f
 }
 
-// hasAbandoned reports whether a job of su runs on without it.
-func (s *supervisor) hasAbandoned(f family) bool {
-	return len(f.running(func(p process) bool { return s.recordOf(p).abandoned })) > 0
-}
-
-// timeLimit returns when the first timeout(1) among the processes expires, or 0.
-func timeLimit(line []process) (first time.Duration) {
-	for _, p := range line {
-		if p.name != "timeout" {
-			continue
-		}
-		if d := timeoutDuration(arguments(p.pid)); d > 0 {
-			first = earlier(first, p.started+d)
-		}
+// markAtEnd marks the work that the program has left when it has exited.
+func (s *supervisor) markAtEnd() {
+	f := s.surveyNow() // first, because it notices a timeout
+	recently := s.lastLook - surveyInterval
+	explained := s.endFollowsInterrupt()
+	if s.status.Signaled() && !explained { // the end is the interrupt
+		s.markWork(recently)
+		return
 	}
-	return first
-}
 
-// timeoutDuration returns the duration in a command line of timeout(1), or 0.
-func timeoutDuration(args []string) time.Duration {
-	units := map[string]time.Duration{"": time.Second, "s": time.Second, "m": time.Minute, "h": time.Hour, "d": 24 * time.Hour}
+	reportsStop := wasStopped(s.status) && !explained
+	for _, p := range f {
+		r := s.recordOf(p)
+		justDetached := r.detached > recently
 
-	for i := 1; i < len(args); i++ {
-		switch arg := args[i]; {
-		case slices.Contains([]string{"-k", "--kill-after", "-s", "--signal"}, arg):
-			i++
-		case !strings.HasPrefix(arg, "-"):
-			digits := strings.TrimRight(arg, "smhd")
-			n, _ := strconv.ParseFloat(digits, 64)
-			return time.Duration(n * float64(units[arg[len(digits):]]))
+		switch {
+		case p.session == s.session && p.mayStop(): // it may be a daemon just before its setsid
+		case r.detached == 0, justDetached && r.programsChild == p.pid, justDetached && reportsStop && p.session == s.session:
+			r.mark = work
+		case explained: // a handler may have started a daemon
+		case justDetached, reportsStop && r.detached-r.found >= longWait:
+			// The exit code doesn't say which step was stopped, or how long the cleanup has taken.
+			r.mark = max(r.mark, maybeWork)
 		}
 	}
-	return 0
-}
-
-// earlier returns the earlier of two times, of which 0 is never.
-func earlier(a, b time.Duration) time.Duration {
-	if a == 0 || b == 0 {
-		return a + b
-	}
-	return min(a, b)
 }

@@ -97,19 +97,39 @@ wait`
 	}
 }
 
-// A handler may start the server again that its script had stopped.
-func TestDaemonOfHandler(t *testing.T) {
+// A handler may start the server again that its script had stopped. But a step that it waits for
+// until it exits is work.
+func TestChildrenOfHandler(t *testing.T) {
 	testenv.Long(t)
 	testenv.NeedPrograms(t, "setsid")
-	p := run(t, child.Command{Grace: patient, Env: []string{"SLEEPER=" + sleeper}}, `
-trap 'echo handling; until [ "$go" ]; do sleep 0.01; done; setsid -w sh -c "$SLEEPER &"; exit 143' TERM; trap 'go=1' CONT
+	p := run(t, child.Command{Grace: patient}, `
+await() { until [ "$go" ]; do sleep 0.01; done; go=; }
+handle() { echo handling; await; setsid `+sleeper+` & await; echo $(setsid -f `+sleeper+`); exit 143; }
+trap handle TERM; trap 'go=1' CONT
 echo $$; while :; do sleep 0.01; done`)
 	program := p.pid()
+	proceed := func() int {
+		testenv.AwaitSurveys(t, program)
+		p.Signal(syscall.SIGCONT)
+		return p.pid()
+	}
 
 	syscall.Kill(-program, syscall.SIGTERM)
 	p.line()
-	testenv.AwaitSurveys(t, program)
-	p.Signal(syscall.SIGCONT)
+	step := proceed()
+	daemon := proceed()
+
+	p.Wait()
+	checkAlive(t, "the step", step, false)
+	checkAlive(t, "the daemon", daemon, true)
+}
+
+// The same holds for the cleanup after a step that has timed out.
+func TestDaemonAfterTimeout(t *testing.T) {
+	testenv.Long(t)
+	testenv.NeedPrograms(t, "setsid", "timeout")
+	p := run(t, child.Command{Grace: patient}, `timeout 2 sleep 1000
+daemon=$(setsid -f `+sleeper+`); echo $daemon; exit 124`)
 
 	daemon := p.pid()
 	p.Wait()
@@ -126,22 +146,25 @@ func TestStoppedStep(t *testing.T) {
 		kill, stays      bool // kill is for the parent of the work
 	}{
 		{"timeout", `timeout -k 1h 2s setsid -f -w ` + sleeper, "124", false, false},
-		{"daemon within its time limit", `timeout 1h setsid -w sh -c "$SLEEPER & sleep 1"`, "124", false, true},
+		{"daemon within its time limit", `timeout 1h setsid -w sh -c "$SLEEPER & sleep 1"; timeout 2 sleep 1000`, "124", false, true},
 		{"killed su", `su -c "echo \$\$; setsid $SLEEPER; :"`, "0", true, false},
-		{"su that ends by itself", `su -c 'setsid sh -c "$SLEEPER & sleep 1"; :'`, "124", false, true},
+		{"su that ends by itself", `su -c 'setsid sh -c "$SLEEPER & sleep 1"; :'`, "1", false, true},
+		{"daemon beside a timed out su", `setsid ` + sleeper + ` & timeout 1 su -c 'setsid sleep 1000 >&-; :'`, "0", false, true},
+		{"killed wrapper", `sh -c "echo \$\$; setsid $SLEEPER; :"`, "137", true, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			p := run(t, child.Command{Grace: patient, Env: []string{"SLEEPER=" + sleeper, withSu(t)}},
 				"trap 'exit "+test.exit+"' CONT; "+test.step+"; echo $$; while :; do sleep 0.01; done")
 
-			su := 0
+			parent := 0
 			if test.kill {
-				su = p.pid()
+				parent = p.pid()
 			}
 			work := p.pid()
 			if test.kill {
 				testenv.AwaitSurveys(t, work)
-				syscall.Kill(su, syscall.SIGKILL)
+				testenv.AwaitSurveys(t, work) // for longer than most daemons take to detach
+				syscall.Kill(parent, syscall.SIGKILL)
 			}
 
 			testenv.AwaitSurveys(t, p.pid())

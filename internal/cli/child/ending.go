@@ -18,6 +18,8 @@ type ending struct {
 	why  endReason
 	kill time.Duration // time of SIGKILL
 
+	sparesDaemons bool // the program was stopped for ErrInterrupted
+
 	hasKilled bool
 	stopped   family // processes in other sessions that the supervisor has signalled
 	remaining family // processes that it has given up on
@@ -33,13 +35,11 @@ func (s *supervisor) end(why endReason, kill time.Duration) {
 		return
 	}
 
-	// The end may be the only sign of an interrupt. If it follows from one that was seen, a daemon
-	// that the program's handler has just started is no work.
-	at := s.lastLook - surveyInterval
-	if why == byItself && s.endFollowsInterrupt() {
-		at = never
+	if why == byItself {
+		s.markAtEnd()
+	} else {
+		s.markWork(s.lastLook - surveyInterval)
 	}
-	s.leftJobOfSu = s.hasAbandoned(s.markWork(at))
 
 	s.ends = true
 	s.why = why
@@ -53,9 +53,6 @@ func (s *supervisor) end(why endReason, kill time.Duration) {
 	s.signal(left, syscall.SIGCONT) // a suspended process wouldn't receive SIGTERM
 }
 
-// never is later than every reading of the clock.
-const never = time.Duration(1<<63 - 1)
-
 // deadline returns the time of SIGKILL.
 func (s *supervisor) deadline() time.Duration { return earlier(s.kill, s.until) }
 
@@ -67,14 +64,14 @@ func (s *supervisor) mustEnd(f family) family {
 	s.survey(f)
 
 	// The daemons of a container end with its process 1 anyway, and would get no SIGTERM.
-	withDaemons := s.why != byItself || (s.underInit && s.cutShort())
+	withDaemons := (s.why != byItself && !s.sparesDaemons) || (s.underInit && s.cutShort())
 	withWork := s.cutShort()
 
 	return f.running(func(p process) bool {
 		switch {
-		case !s.isWork(p) && !p.mayStop(): // it may never end
+		case p.session != s.session && !s.isWork(p) && !p.mayStop(): // waiting would be in vain
 			return false
-		case p.session == s.session, p.pid == s.pid, withDaemons:
+		case p.session == s.session, p.pid == s.pid, withDaemons, s.recordOf(p).abandoned:
 			return true
 		}
 		return withWork && s.isWork(p)
@@ -101,9 +98,10 @@ func (s *supervisor) terminate(left family, session int) {
 	}
 }
 
-// terminateOrphans sends SIGTERM to each other session once it has no parent. Until then, the
-// parent passes its own signal on, as su does.
-func (s *supervisor) terminateOrphans(left family) {
+// terminateSessions sends SIGTERM to each other session once it has no parent. Until then, the
+// parent most likely passes its own signal on, as su does. In case it doesn't, the session gets the
+// signal when half of the grace period is over.
+func (s *supervisor) terminateSessions(left family, now time.Duration) {
 	due, hasParent := map[int]bool{}, map[int]bool{}
 	for _, p := range left {
 		if p.session != s.session && !s.recordOf(p).terminated {
@@ -115,7 +113,7 @@ func (s *supervisor) terminateOrphans(left family) {
 	}
 
 	for session := range due {
-		if !hasParent[session] {
+		if !hasParent[session] || now >= s.deadline()-s.grace/2 {
 			s.terminate(left, session)
 		}
 	}
@@ -126,7 +124,7 @@ func (s *supervisor) terminateOrphans(left family) {
 func (s *supervisor) stopRest(now time.Duration) (done bool) {
 	if now >= s.deadline() && !s.hasKilled {
 		s.hasKilled = true
-		s.markWork(never) // SIGKILL makes orphans too
+		s.markKilled()
 	}
 
 	left := s.left()
@@ -134,25 +132,46 @@ func (s *supervisor) stopRest(now time.Duration) (done bool) {
 	case s.exited && len(left) == 0:
 		return true
 	case now < s.deadline():
-		s.terminateOrphans(left)
+		s.terminateSessions(left, now)
 		return false
 	}
 	s.signal(left, syscall.SIGKILL)
 
-	// What a normal end leaves behind may be a server under nohup, which mustn't keep the grant.
-	foreign := left.running(func(p process) bool { return !p.mayStop() })
-	onlyForeign := len(foreign) > 0 && len(foreign) == len(left)
-	if len(foreign) > 0 && s.keepsGrant && s.cutShort() {
+	if jobs := s.keepers(left); len(jobs) > 0 {
 		if !s.saidWait {
 			s.saidWait = true
-			s.out.Encode(report{WaitsFor: foreign.String()})
+			s.out.Encode(report{WaitsFor: jobs.String()})
 		}
 		return false
 	}
 
-	done = now >= s.deadline()+killTimeout || (onlyForeign && !s.cutShort())
+	// A server of another user won't end soon, but a killed process or a cut off job may.
+	mayEnd := left.running(func(p process) bool { return p.mayStop() || (s.cutShort() && s.isWork(p)) })
+	done = (s.exited && len(mayEnd) == 0) || now >= s.deadline()+killTimeout
 	if done {
 		s.remaining = left
 	}
 	return done
+}
+
+// markKilled marks the children that SIGKILL is about to make orphans.
+func (s *supervisor) markKilled() {
+	f := s.surveyNow()
+	for _, p := range f {
+		if parent, ok := f[p.parent]; ok && parent.mayStop() && s.recordOf(p).detached == 0 {
+			s.recordOf(p).mark = work
+		}
+	}
+}
+
+// keepers returns the processes of other users for which the grant is kept. What a normal end leaves
+// behind doesn't count, because it may be a server under nohup.
+func (s *supervisor) keepers(left family) family {
+	isJob := func(p process) bool {
+		r := s.recordOf(p)
+		return r.abandoned || (r.mark == work && s.cutShort())
+	}
+	return left.running(func(p process) bool {
+		return s.keepsGrant && !p.mayStop() && slices.ContainsFunc(left.line(p), isJob)
+	})
 }

@@ -72,3 +72,18 @@ func TestSIGTERMForOtherGroups(t *testing.T) {
 	p.Wait()
 	checkAlive(t, "the job", job, false)
 }
+
+// A parent may wait for its job in another session without passing the signal on.
+func TestSIGTERMBelowSilentParent(t *testing.T) {
+	testenv.Long(t)
+	testenv.NeedPrograms(t, "setsid")
+	const job = `trap 'echo term; exit' TERM; echo ready; while :; do sleep 0.01; done`
+	p := run(t, child.Command{Grace: 6 * time.Second, Env: []string{"JOB=" + job}}, `sh -c 'trap : TERM; setsid sh -c "$JOB"; :'; :`)
+	p.line()
+
+	p.Signal(syscall.SIGTERM)
+	if got := p.line(); got != "term" {
+		t.Errorf("the job says %q", got)
+	}
+	p.Wait()
+}

@@ -105,11 +105,11 @@ func (p *Process) forward(grace, drain time.Duration, instead func(*Process)) {
 // warnOf prints what the supervisor has done differently from what a user may expect.
 func (p *Process) warnOf(r report) {
 	if r.WaitsFor != "" {
-		p.warn("keeping %s until the end of %s, which coord has no permission to stop; see %s",
+		p.warn("keeping %s until the end of %s, which coord has no permission to stop; wait, or use sudo kill; see %s",
 			p.grant, r.WaitsFor, manual.Ref("signals.md#jobs-under-sudo"))
 	}
 	if r.Stopped != "" {
-		p.warn("stopped %s in another Unix session; to keep a daemon, see %s", r.Stopped, manual.Ref("signals.md#daemons"))
+		p.warn("also stopped %s, which the program had started in another Unix session; see %s", r.Stopped, manual.Ref("signals.md#daemons"))
 	}
 	if r.Remaining != "" {
 		p.warn("left %s running, which coord can't stop; see %s", r.Remaining, manual.Ref("signals.md#processes-that-coord-cant-end"))

@@ -52,8 +52,7 @@ type interruption struct {
 	received  signalSet // in any way
 	heeded    signalSet // received while the program may not have ignored it
 
-	handled     bool // see Result
-	leftJobOfSu bool // at the program's end; see hasAbandoned
+	handled bool // see Result
 
 	// direct holds an interrupt of the supervisor itself, which means that a whole service is being
 	// stopped. Its processes are signalled in turn, so the program may ignore the signal, or exit,
@@ -89,7 +88,7 @@ func (s *supervisor) look() {
 
 	for _, sig := range interrupts {
 		if pending.has(sig) && !s.witnessed.has(sig) {
-			s.receive(sig)
+			s.receive(sig, s.lastLook)
 		}
 	}
 	if len(s.direct) > 0 && !s.ends {
@@ -121,7 +120,8 @@ func endIdle(pid int) {
 }
 
 // receive records an interrupt that the program's group has got since the last look, or gets now.
-func (s *supervisor) receive(sig syscall.Signal) {
+// It has surely reached the processes that began before the given time.
+func (s *supervisor) receive(sig syscall.Signal, began time.Duration) {
 	if sig == syscall.SIGINT && s.isInteractiveShell() { // Ctrl-C only clears its line
 		return
 	}
@@ -135,7 +135,8 @@ func (s *supervisor) receive(sig syscall.Signal) {
 
 	f := s.markWork(s.lastLook - surveyInterval)
 	for _, p := range f {
-		if sig == syscall.SIGTERM && (p.group == s.pid || (s.together && p.group == f[s.witness].group)) {
+		inGroup := p.group == s.pid || (s.together && p.group == f[s.witness].group)
+		if sig == syscall.SIGTERM && inGroup && p.started+clockTick <= began {
 			s.recordOf(p).terminated = true
 		}
 	}
@@ -168,14 +169,18 @@ func (s *supervisor) forward(sig syscall.Signal) {
 	s.look()
 	arrived := s.together && s.groupHas(sig)
 	s.forwarded.add(sig)
-	s.receive(sig)
+	s.receive(sig, never)
 
-	if arrived { // many programs would take a second signal as the order to skip their cleanup
+	// Many programs would take a second signal as the order to skip their cleanup.
+	switch group, _ := syscall.Getpgid(s.witness); {
+	case arrived && (sig == syscall.SIGTERM || sig == syscall.SIGHUP):
+		s.signal(s.members().running(func(p process) bool { return p.group != group }), sig)
+	case arrived:
 		syscall.Kill(-s.pid, sig) // only if the program has left the group, as timeout(1) does
-		return
+	default:
+		s.send(sig)
+		s.send(syscall.SIGCONT) // a suspended process wouldn't receive it
 	}
-	s.send(sig)
-	s.send(syscall.SIGCONT) // a suspended process wouldn't receive it
 }
 
 // groupHas reports whether the caller's whole group has got sig, as from the terminal or a shell's
@@ -214,12 +219,15 @@ func (s *supervisor) endedBy(sig syscall.Signal) bool {
 // interrupted reports whether the program didn't come to a normal end.
 func (s *supervisor) interrupted() bool {
 	signalled := len(s.direct) > 0 || slices.ContainsFunc(interrupts, s.endedBy)
-	return signalled || wasStopped(s.status) || s.leftJobOfSu
+	return signalled || wasStopped(s.status)
 }
 
 // endFollowsInterrupt reports whether the program has ended because of an interrupt that was seen,
 // and not by a later one that reached only the program or one of its steps.
 func (s *supervisor) endFollowsInterrupt() bool {
+	if s.hasTimedOut && s.status.ExitStatus() == timedOut {
+		return true
+	}
 	return slices.ContainsFunc(interrupts, func(sig syscall.Signal) bool {
 		reports := s.status.Signal() == sig || s.status.ExitStatus() == Signalled+int(sig)
 		return s.heeded.has(sig) && (reports || !wasStopped(s.status))

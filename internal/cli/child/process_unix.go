@@ -229,7 +229,7 @@ func (p *Process) Stop(reason error, grace time.Duration) {
 	defer p.mu.Unlock()
 	if p.reason == nil {
 		p.reason = reason
-		p.out.Encode(order{Stop: true, Grace: grace})
+		p.out.Encode(order{Stop: true, Grace: grace, SpareDaemons: reason == ErrInterrupted})
 	}
 }
 

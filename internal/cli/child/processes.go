@@ -57,21 +57,26 @@ func (f family) running(keep func(process) bool) family {
 	return list
 }
 
-// String names the processes for a message, for example "process 12 (sleep)".
+// String names the processes for a message, for example "process 12 (sleep)". It names each program
+// once, so that the children of one server don't hide the others.
 func (f family) String() string {
-	const limit = 3
-	var names []string
-	for _, pid := range slices.Sorted(maps.Keys(f))[:min(len(f), limit)] {
-		names = append(names, fmt.Sprintf("%d (%s)", pid, strings.Trim(strconv.Quote(f[pid].name), `"`)))
+	const limit = 8
+	var list []string
+	named := map[string]bool{}
+	for _, pid := range slices.Sorted(maps.Keys(f)) {
+		if name := f[pid].name; !named[name] && len(list) < limit {
+			named[name] = true
+			list = append(list, fmt.Sprintf("%d (%s)", pid, strings.Trim(strconv.Quote(name), `"`)))
+		}
 	}
 
-	switch text := strings.Join(names, ", "); {
+	switch text := strings.Join(list, ", "); {
 	case len(f) == 0:
 		return ""
 	case len(f) == 1:
 		return "process " + text
-	case len(f) > limit:
-		return fmt.Sprintf("processes %s and %d more", text, len(f)-limit)
+	case len(f) > len(list):
+		return fmt.Sprintf("processes %s and %d more", text, len(f)-len(list))
 	default:
 		return "processes " + text
 	}

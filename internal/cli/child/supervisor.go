@@ -53,7 +53,8 @@ type order struct {
 	Grace  time.Duration // for Stop, the time between SIGTERM and SIGKILL
 	Until  time.Duration // for SetDeadline, the time by clock
 
-	GrantLost bool
+	SpareDaemons bool // for Stop
+	GrantLost    bool
 }
 
 // report is a message of the supervisor. The first one has the result of starting the program, the
@@ -346,6 +347,7 @@ func (s *supervisor) handle(o order) {
 	case o.Signal != 0:
 		s.forward(o.Signal)
 	case o.Stop:
+		s.sparesDaemons = s.sparesDaemons || (!s.ends && o.SpareDaemons)
 		s.end(byOrder, clock()+o.Grace)
 	case o.GrantLost:
 		s.keepsGrant = false
@@ -371,7 +373,7 @@ func (s *supervisor) childChanged(c childState) {
 	default:
 		s.look()
 		if s.witness == 0 && c.status.Signal() == syscall.SIGINT { // most likely Ctrl-C
-			s.receive(syscall.SIGINT)
+			s.receive(syscall.SIGINT, s.lastLook)
 		}
 		s.endWitness()
 		s.endAlarm()
@@ -395,17 +397,20 @@ func (s *supervisor) suspended(sig syscall.Signal) {
 	}
 }
 
-// send signals the program's group. If the program has none of its own, send signals its processes,
-// except those that get the signal from a parent, and daemons.
+// send signals the program's group, or its members if it has no group of its own.
 func (s *supervisor) send(sig syscall.Signal) {
 	s.asked = s.asked && sig != syscall.SIGCONT
-	if syscall.Kill(-s.pid, sig) == nil {
-		return
+	if syscall.Kill(-s.pid, sig) != nil {
+		s.signal(s.members(), sig)
 	}
+}
 
+// members returns the processes that stand in for the program's group. Those in other sessions are
+// daemons, or get their signals from a parent, like those of a nested command.
+func (s *supervisor) members() family {
 	f := s.surveyNow()
-	s.signal(f.running(func(p process) bool {
+	return f.running(func(p process) bool {
 		nested := slices.ContainsFunc(f.line(p), func(above process) bool { return above.isSupervisor })
 		return p.pid == s.pid || (p.session == s.session && !nested)
-	}), sig)
+	})
 }

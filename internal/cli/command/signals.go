@@ -72,9 +72,6 @@ func AwaitProgram(p *child.Process) child.Result {
 	return r
 }
 
-// Terminated reports whether SIGTERM has ended ctx.
-func Terminated(ctx context.Context) bool { return interruptOf(ctx) == syscall.SIGTERM }
-
 func hasTerminal() bool {
 	tty, err := os.Open("/dev/tty")
 	tty.Close()
