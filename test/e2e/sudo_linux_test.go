@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -47,8 +49,8 @@ func (r *command) awaitLine(words string) string {
 	}
 }
 
-// TestJobOfAnotherUser: a job that coord can't stop keeps the grant until it ends, or until the grant
-// is lost.
+// TestJobOfAnotherUser: a job that coord can't stop keeps the grant until it ends, or until the
+// grant is lost.
 func TestJobOfAnotherUser(t *testing.T) {
 	testenv.Long(t)
 	testenv.NeedPrograms(t, "setpriv", "setsid")
@@ -86,6 +88,22 @@ func TestJobOfAnotherUser(t *testing.T) {
 
 		syscall.Kill(step, syscall.SIGKILL)
 		r.says(0)
+	})
+
+	t.Run("nested", func(t *testing.T) {
+		inner := filepath.Join(t.TempDir(), "pid")
+		script := fmt.Sprintf(`%s lock inner -q --ttl 2m --grace 1h -- sh -c "%s; :" & echo $! >%s; wait`,
+			binary, strings.ReplaceAll(sudoStep, "$", `\$`), inner)
+		r, step := start(t, "lock outer", script, true)
+
+		c.command("lock", "outer", "--try", "--", "true").says(124)
+		text, _ := os.ReadFile(inner)
+		if pid, _ := strconv.Atoi(strings.TrimSpace(string(text))); !testenv.Alive(pid) {
+			t.Error("the inner command was killed, so its lock will expire")
+		}
+
+		syscall.Kill(step, syscall.SIGKILL)
+		r.says(143)
 	})
 
 	t.Run("job timeout", func(t *testing.T) {
@@ -128,16 +146,20 @@ func TestDaemonOfAnotherUser(t *testing.T) {
 		})
 	}
 
-	t.Run("started after a killed step", func(t *testing.T) {
-		r := c.withoutKill(t, "lock", "late", "--ttl", "2m", "--grace", "100ms", "--", "sh", "-c", "echo $(setsid -f "+sudoStep+"); exit 137")
-		r.step()
-		r.says(137)
-	})
-
-	t.Run("normal end", func(t *testing.T) {
-		script := `setpriv --reuid 65534 sh -c 'sleep 1000 >&- 2>&- & echo $!'`
-		r := c.withoutKill(t, "lock", "normal", "--ttl", "2m", "--grace", "100ms", "--", "sh", "-c", script)
-		r.step()
-		r.says(0)
-	})
+	const inSession = `setpriv --reuid 65534 sh -c 'sleep 1000 >&- 2>&- & echo $!'`
+	for _, test := range []struct {
+		name, script string
+		code         int
+	}{
+		{"normal end", inSession, 0},
+		{"cleanup with nohup", inSession, 137},
+		{"cleanup with setsid", "echo $(setsid -f " + sudoStep + ")", 137},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			script := fmt.Sprintf("%s; exit %d", test.script, test.code)
+			r := c.withoutKill(t, "lock", test.name, "--ttl", "2m", "--grace", "100ms", "--", "sh", "-c", script)
+			r.step()
+			r.says(test.code)
+		})
+	}
 }

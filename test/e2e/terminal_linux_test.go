@@ -197,8 +197,8 @@ func (c terminalCell) ownsTerminal() bool {
 	return c.streams == "terminal"
 }
 
-// hasOneOutcome is false for two kinds of a handled Ctrl-C. A worker that doesn't get it never ends.
-// And if cat dies of it, bash's choice depends on the order in which the pipeline ends.
+// hasOneOutcome is false for two kinds of a handled Ctrl-C. A worker that doesn't get it never
+// ends. And if cat dies of it, bash's choice depends on the order in which the pipeline ends.
 func (c terminalCell) hasOneOutcome() bool {
 	if c.ownsTerminal() {
 		return !c.event.isHandledCtrlC() || !c.row.endless
@@ -214,7 +214,7 @@ func (c terminalCell) next() string {
 		next = cmp.Or(c.row.stopped, next)
 	case c.event.isHandledCtrlC():
 		// If the script gets Ctrl-C too, dash ends, and bash does if a command dies of it.
-		dies := slices.Contains([]string{"flock", "worker", "watch"}, c.row.name)
+		dies := slices.Contains([]string{"flock", "barrier", "worker", "watch"}, c.row.name)
 		if c.ownsTerminal() || (c.shell == "bash" && !dies) {
 			next = "0"
 		}

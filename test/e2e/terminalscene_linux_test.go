@@ -18,8 +18,8 @@ import (
 	"github.com/coord-kv/coord/test/testenv"
 )
 
-// terminalJob is the program under the grant. It starts a daemon. Like su, it then starts its work in
-// another session, and waits for it. That work takes as long to stop as the test wants. All use
+// terminalJob is the program under the grant. It starts a daemon. Like su, it then starts its work
+// in another session, and waits for it. That work takes as long to stop as the test wants. All use
 // descriptors that they have inherited.
 const terminalJob = `#!/bin/sh
 [ -z "$CATCH" ] || trap "exit $CATCH" INT TERM HUP

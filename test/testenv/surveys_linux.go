@@ -9,8 +9,8 @@ import (
 )
 
 // AwaitSurveys waits until the supervisors above a process would take what has detached so far for
-// a daemon. That needs a few of their surveys. A fixed time wouldn't be enough on a busy machine, so
-// it counts how often each one wakes up.
+// a daemon. That needs a few of their surveys. A fixed time wouldn't be enough on a busy machine,
+// so it counts how often each one wakes up.
 func AwaitSurveys(t testing.TB, pid int) {
 	t.Helper()
 	const wakeups, gap = 5, 150 * time.Millisecond

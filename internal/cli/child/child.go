@@ -14,11 +14,13 @@
 //   - After Start, the signals SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2 that this process receives are
 //     sent to the group instead, except for Reload. Signals that were ignored when this process started (nohup) remain
 //     ignored in both.
-//   - When Wait returns, the program's work has ended. Processes that are left when the program exits are sent SIGTERM,
-//     unless they have got it already, and SIGKILL after the grace period. On Linux, processes in other sessions are
-//     left alone, unless somebody was still waiting for them when the program was interrupted (daemons.go).
-//   - All processes that the program has started, on Linux including daemons, end after Stop (but see ErrInterrupted), at the deadline, and
-//     when this process dies. This works even if this process is suspended or was killed by SIGKILL, at whatever moment.
+//   - When Wait returns, the program's work has ended. Processes that are left when the program
+//     exits are sent SIGTERM, unless they have got it already, and SIGKILL after the grace period.
+//     On Linux, processes in other sessions are left alone, unless somebody was still waiting for
+//     them when the program was interrupted (daemons.go).
+//   - All processes that the program has started, on Linux including daemons, end after Stop (but
+//     see ErrInterrupted), at the deadline, and when this process dies. This works even if this
+//     process is suspended or was killed by SIGKILL, at whatever moment.
 //   - Orphans of the program are reaped when they end.
 //   - If this process is in the foreground of a terminal, and standard input and output are that terminal, the program
 //     is put in the foreground: it can read, and only it receives Ctrl-C. Ctrl-Z doesn't suspend it, because this
@@ -27,16 +29,17 @@
 //   - If only standard input is a terminal, as in a pipeline, the program stays in the process group of this process
 //     (on Linux). So it can read, and the whole pipeline, including this process, receives Ctrl-C and Ctrl-Z.
 //   - Any other program is put in the foreground when it first uses the controlling terminal, as for a password.
-//   - If the program fails after a Ctrl-C that has reached only it, this process and its group then get SIGINT.
+//   - If the program fails after a Ctrl-C that has reached only it, this process and its group then
+//     get SIGINT.
 //
 // # Limitations
 //
 // Processes of another user (sudo, setuid) can't be signalled: Wait waits for them only as
-// Command.Grant says. If the supervisor is killed by SIGKILL, the group is killed, but not processes that
-// have left it: Wait gives them the grace period. If this process is killed at the same time, only
-// the program itself is killed. On other systems than Linux, only processes in the group are found,
-// and none if the supervisor and this process are killed together. There, a Ctrl-C that the program
-// catches goes unnoticed.
+// Command.Grant says. If the supervisor is killed by SIGKILL, the group is killed, but not
+// processes that have left it: Wait gives them the grace period. If this process is killed at the
+// same time, only the program itself is killed. On other systems than Linux, only processes in the
+// group are found, and none if the supervisor and this process are killed together. There, a Ctrl-C
+// that the program catches goes unnoticed.
 //
 // # Windows
 //
@@ -100,13 +103,14 @@ type Command struct {
 
 	Secrets []Secret
 
-	// Grant names what the caller holds for the program, such as `lock "nightly"`. If it is set, and a
-	// program that was interrupted or stopped leaves work of another user, Wait returns only after that
-	// work has ended, or after GrantLost. Otherwise it gives up ten seconds after the time of SIGKILL.
+	// Grant names what the caller holds for the program, such as `lock "nightly"`. If it is set,
+	// and a program that was interrupted or stopped leaves work of another user, Wait returns only
+	// after that work has ended, or after GrantLost. Otherwise it gives up ten seconds after the
+	// time of SIGKILL.
 	Grant string
 
-	// Warn prints a line about processes that were stopped in other sessions, or can't be stopped. It
-	// may be nil.
+	// Warn prints a line about processes that were stopped in other sessions, or can't be stopped.
+	// It may be nil.
 	Warn func(format string, args ...any)
 }
 
@@ -124,7 +128,7 @@ type Result struct {
 	Reason error          // the reason given to Stop, or ErrTimeOver; nil if the program wasn't stopped
 	CtrlC  bool           // Ctrl-C has reached only the program, so this process has sent SIGINT to its own group
 
-	Handled bool // the program has got SIGINT, and has exited with 0
+	Handled bool // the program has exited with 0 after a SIGINT that this process has got too
 	Remains bool // processes that couldn't be stopped still run
 }
 

@@ -20,16 +20,13 @@ import (
 
 const (
 	// surveyInterval is the minimum time between two surveys. It is also how long before an
-	// interrupt a daemon must have detached, because pkill and systemd signal a parent before coord.
+	// interrupt a daemon must have detached, because pkill and systemd signal a parent before
+	// coord.
 	surveyInterval = 200 * time.Millisecond
 
 	// pausePerFile spaces the surveys of a large program, so that they take about 1% of a core.
 	pausePerFile = 2 * time.Millisecond
 	longestPause = time.Second
-
-	// longWait is how long somebody must have waited for a process to suggest that it is a job. Most
-	// daemons detach sooner.
-	longWait = time.Second
 
 	// forgetAfter is the number of surveys for which a record outlasts its processes. A survey can
 	// miss a process that is just getting a new parent.
@@ -61,6 +58,9 @@ type record struct {
 	mark       mark
 	terminated bool // it has got SIGTERM
 }
+
+// wasLongAwaited suggests that a detached process is a job, because most daemons detach sooner.
+func (r *record) wasLongAwaited() bool { return r.detached-r.found >= time.Second }
 
 // surveys is the supervisor's memory of the program's processes.
 type surveys struct {
@@ -110,7 +110,9 @@ func (s *supervisor) survey(f family) {
 
 	for _, p := range f {
 		r := s.recordOf(p)
-		r.seen = s.count
+		if r.seen != s.count { // the timeout(1) above it may have ended
+			r.seen, r.limit = s.count, 0
+		}
 		if p.parent == s.pid {
 			r.programsChild = p.pid
 		}
@@ -118,9 +120,12 @@ func (s *supervisor) survey(f family) {
 
 		switch {
 		case awaited[r]:
-			r.detached, r.limit = 0, earlier(r.limit, timeLimit(f.line(p)))
+			r.detached, r.limit = 0, earlier(r.limit, s.timeLimit(f.line(p)))
 		case r.detached == 0:
 			r.detached = now
+			for _, above := range f.line(p) { // a daemon's new child is as old as the daemon
+				r.detached = earlier(r.detached, s.recordOf(above).detached)
+			}
 		}
 	}
 
@@ -135,8 +140,10 @@ func (s *supervisor) awaited(f family) map[*record]bool {
 		switch {
 		case !p.runs: // su reaps its shell only two seconds after it has signalled it
 			return isSu(parent)
-		case p.pid == s.pid, p.session == s.session && p.mayStop(): // it ends with the program
+		case p.pid == s.pid:
 			return true
+		case p.session == s.session && p.mayStop(): // it ends with the program, unlike a job of sudo -b
+			return p.name != "sudo" || (hasParent && awaited[s.recordOf(parent)])
 		case !hasParent, parent.isSupervisor: // an orphan
 			return false
 		}
@@ -213,10 +220,12 @@ func (s *supervisor) markAtEnd() {
 
 		switch {
 		case p.session == s.session && p.mayStop(): // it may be a daemon just before its setsid
-		case r.detached == 0, justDetached && r.programsChild == p.pid, justDetached && reportsStop && p.session == s.session:
+		case r.detached == 0, justDetached && r.programsChild == p.pid:
+			r.mark = work
+		case justDetached && reportsStop && r.wasLongAwaited() && p.session == s.session:
 			r.mark = work
 		case explained: // a handler may have started a daemon
-		case justDetached, reportsStop && r.detached-r.found >= longWait:
+		case justDetached, reportsStop && r.wasLongAwaited():
 			// The exit code doesn't say which step was stopped, or how long the cleanup has taken.
 			r.mark = max(r.mark, maybeWork)
 		}

@@ -39,6 +39,7 @@ func withSu(t *testing.T) string {
 // Daemons of each form stay after an interrupt, while the work beside them is stopped and named.
 func TestDetachedDaemons(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
 	testenv.NeedPrograms(t, "setsid")
 	const script = `trap 'exit 124' USR1; trap 'kill -KILL $$' USR2
 setsid -f ` + sleeper + `
@@ -57,9 +58,12 @@ wait`
 		{"exit code of timeout", func(p *child.Process) { p.Signal(syscall.SIGUSR1) }, false, true},
 		{"crash", func(p *child.Process) { p.Signal(syscall.SIGUSR2) }, false, true},
 		{"nested", func(p *child.Process) { p.Signal(syscall.SIGTERM) }, true, true},
+		{"end of a drain", func(p *child.Process) { p.Stop(child.ErrInterrupted, patient) }, false, true},
+		{"death by a reload", func(p *child.Process) { p.Signal(syscall.SIGHUP) }, false, false},
 		{"lost grant", func(p *child.Process) { p.Stop(errLost, patient) }, false, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
 			in, proceed, err := os.Pipe()
 			if err != nil {
 				t.Fatal(err)
@@ -68,7 +72,8 @@ wait`
 
 			var warnings []string
 			c := child.Command{
-				Stdin: in, Grace: patient, Env: []string{"SLEEPER=" + sleeper, "SELF=" + os.Args[0], "INNER=" + script},
+				Stdin: in, Grace: patient, Reload: syscall.SIGHUP,
+				Env:  []string{"SLEEPER=" + sleeper, "SELF=" + os.Args[0], "INNER=" + script},
 				Warn: func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) },
 			}
 			program := script
@@ -97,10 +102,30 @@ wait`
 	}
 }
 
+// postgres starts a session for each connection, and restarts if one of them is killed.
+func TestNewChildOfDaemon(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	testenv.NeedPrograms(t, "setsid")
+	const server = `trap 'go=1' USR1; echo $$; until [ "$go" ]; do sleep 0.01; done; setsid ` + sleeper + `; :`
+	p := run(t, child.Command{Grace: patient, Env: []string{"SERVER=" + server}}, `setsid -f sh -c "$SERVER"; exec sleep 1000`)
+
+	daemon := p.pid()
+	testenv.AwaitSurveys(t, daemon)
+	syscall.Kill(daemon, syscall.SIGUSR1)
+	connection := p.pid()
+
+	p.Signal(syscall.SIGTERM)
+	p.Wait()
+	checkAlive(t, "the daemon", daemon, true)
+	checkAlive(t, "its child", connection, true)
+}
+
 // A handler may start the server again that its script had stopped. But a step that it waits for
 // until it exits is work.
 func TestChildrenOfHandler(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
 	testenv.NeedPrograms(t, "setsid")
 	p := run(t, child.Command{Grace: patient}, `
 await() { until [ "$go" ]; do sleep 0.01; done; go=; }
@@ -127,6 +152,7 @@ echo $$; while :; do sleep 0.01; done`)
 // The same holds for the cleanup after a step that has timed out.
 func TestDaemonAfterTimeout(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
 	testenv.NeedPrograms(t, "setsid", "timeout")
 	p := run(t, child.Command{Grace: patient}, `timeout 2 sleep 1000
 daemon=$(setsid -f `+sleeper+`); echo $daemon; exit 124`)
@@ -136,10 +162,11 @@ daemon=$(setsid -f `+sleeper+`); echo $daemon; exit 124`)
 	checkAlive(t, "the daemon", daemon, true)
 }
 
-// The supervisor gets no signal if a step of the script is stopped. The step's work has then been an
-// orphan for long, but is no daemon.
+// The supervisor gets no signal if a step of the script is stopped. The step's work has then been
+// an orphan for long, but is no daemon.
 func TestStoppedStep(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
 	testenv.NeedPrograms(t, "setsid", "timeout")
 	for _, test := range []struct {
 		name, step, exit string
@@ -150,24 +177,28 @@ func TestStoppedStep(t *testing.T) {
 		{"killed su", `su -c "echo \$\$; setsid $SLEEPER; :"`, "0", true, false},
 		{"su that ends by itself", `su -c 'setsid sh -c "$SLEEPER & sleep 1"; :'`, "1", false, true},
 		{"daemon beside a timed out su", `setsid ` + sleeper + ` & timeout 1 su -c 'setsid sleep 1000 >&-; :'`, "0", false, true},
+		{"time limit inside su", `su -c 'setsid sh -c "timeout 1 sleep 1000; $SLEEPER &"; :'`, "0", false, true},
 		{"killed wrapper", `sh -c "echo \$\$; setsid $SLEEPER; :"`, "137", true, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
 			p := run(t, child.Command{Grace: patient, Env: []string{"SLEEPER=" + sleeper, withSu(t)}},
-				"trap 'exit "+test.exit+"' CONT; "+test.step+"; echo $$; while :; do sleep 0.01; done")
+				"trap 'exit "+test.exit+"' CONT; echo $$; "+test.step+"; echo 0; while :; do sleep 0.01; done")
 
-			parent := 0
+			program := p.pid()
+			var work int
 			if test.kill {
-				parent = p.pid()
-			}
-			work := p.pid()
-			if test.kill {
+				parent := p.pid()
+				work = p.pid()
 				testenv.AwaitSurveys(t, work)
 				testenv.AwaitSurveys(t, work) // for longer than most daemons take to detach
 				syscall.Kill(parent, syscall.SIGKILL)
+				p.line()
+			} else {
+				work = max(p.pid(), p.pid()) // a daemon may print after its step has ended
 			}
 
-			testenv.AwaitSurveys(t, p.pid())
+			testenv.AwaitSurveys(t, program)
 			p.Signal(syscall.SIGCONT)
 			p.Wait()
 			checkAlive(t, "the work", work, test.stays)
@@ -178,6 +209,7 @@ func TestStoppedStep(t *testing.T) {
 // su kills the shell of its job, reaps it two seconds later, and leaves the shell's child.
 func TestStoppedSu(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
 	testenv.NeedPrograms(t, "su")
 	if os.Geteuid() != 0 {
 		t.Skip("needs root")
@@ -196,6 +228,7 @@ func TestStoppedSu(t *testing.T) {
 // Process 1 of a container takes the daemons with it, so they get SIGTERM first.
 func TestDaemonsOfProcessOne(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
 	testenv.NeedPrograms(t, "setsid")
 	cmd := inNamespace(t, `setsid -f sh -c 'trap "echo stopped; exit" TERM; while :; do sleep 0.05; done'; sleep 1; exit 124`, "")
 	cmd.Args = append(cmd.Args[:len(cmd.Args)-4], os.Args[0]) // without the shell

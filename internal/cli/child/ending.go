@@ -59,13 +59,22 @@ func (s *supervisor) deadline() time.Duration { return earlier(s.kill, s.until) 
 // cutShort reports whether the program was stopped or interrupted.
 func (s *supervisor) cutShort() bool { return s.why != byItself || s.interrupted() }
 
+// stopsDaemons reports whether the program's daemons end with it.
+func (s *supervisor) stopsDaemons() bool {
+	switch {
+	case s.underInit: // they end with their container anyway, and would get no SIGTERM
+		return s.cutShort()
+	case s.why != byItself:
+		return !s.sparesDaemons
+	}
+	return s.reload != 0 && endedBySignal(s.status, s.reload) && s.cutShort() // a restart follows
+}
+
 // mustEnd returns the processes of f that the supervisor stops and waits for.
 func (s *supervisor) mustEnd(f family) family {
 	s.survey(f)
 
-	// The daemons of a container end with its process 1 anyway, and would get no SIGTERM.
-	withDaemons := (s.why != byItself && !s.sparesDaemons) || (s.underInit && s.cutShort())
-	withWork := s.cutShort()
+	withDaemons, withWork := s.stopsDaemons(), s.cutShort()
 
 	return f.running(func(p process) bool {
 		switch {
@@ -88,14 +97,7 @@ func (s *supervisor) terminate(left family, session int) {
 			return above.isSupervisor || (above.group == p.group && s.recordOf(above).terminated)
 		})
 	})
-
-	if len(chosen) == len(all) {
-		s.signal(all, syscall.SIGTERM)
-		return
-	}
-	for _, p := range chosen {
-		s.signalOne(p, syscall.SIGTERM)
-	}
+	s.signalSome(all, chosen, syscall.SIGTERM)
 }
 
 // terminateSessions sends SIGTERM to each other session once it has no parent. Until then, the
@@ -135,9 +137,12 @@ func (s *supervisor) stopRest(now time.Duration) (done bool) {
 		s.terminateSessions(left, now)
 		return false
 	}
-	s.signal(left, syscall.SIGKILL)
 
-	if jobs := s.keepers(left); len(jobs) > 0 {
+	jobs := s.keepers(left)
+	spared := nestedCommands(left, jobs)
+	s.signalSome(left, left.running(func(p process) bool { return !spared[p.pid] }), syscall.SIGKILL)
+
+	if len(jobs) > 0 {
 		if !s.saidWait {
 			s.saidWait = true
 			s.out.Encode(report{WaitsFor: jobs.String()})
@@ -146,12 +151,29 @@ func (s *supervisor) stopRest(now time.Duration) (done bool) {
 	}
 
 	// A server of another user won't end soon, but a killed process or a cut off job may.
-	mayEnd := left.running(func(p process) bool { return p.mayStop() || (s.cutShort() && s.isWork(p)) })
+	mayEnd := left.running(func(p process) bool {
+		r := s.recordOf(p)
+		likelyJob := r.mark == work || (r.mark == maybeWork && r.wasLongAwaited())
+		return p.mayStop() || (likelyJob && s.cutShort())
+	})
 	done = (s.exited && len(mayEnd) == 0) || now >= s.deadline()+killTimeout
 	if done {
 		s.remaining = left
 	}
 	return done
+}
+
+// nestedCommands returns the commands above the jobs, which keep their own grants for them.
+func nestedCommands(left, jobs family) map[int]bool {
+	commands := map[int]bool{}
+	for _, job := range jobs {
+		for _, p := range left.line(job) {
+			if p.isSupervisor {
+				commands[p.pid], commands[p.parent] = true, true
+			}
+		}
+	}
+	return commands
 }
 
 // markKilled marks the children that SIGKILL is about to make orphans.
@@ -164,8 +186,8 @@ func (s *supervisor) markKilled() {
 	}
 }
 
-// keepers returns the processes of other users for which the grant is kept. What a normal end leaves
-// behind doesn't count, because it may be a server under nohup.
+// keepers returns the processes of other users for which the grant is kept. What a normal end
+// leaves behind doesn't count, because it may be a server under nohup.
 func (s *supervisor) keepers(left family) family {
 	isJob := func(p process) bool {
 		r := s.recordOf(p)

@@ -19,6 +19,7 @@ sh -c 'echo cleaning; until [ -e "$DONE" ]; do sleep 0.01; done; echo cleaned'`
 // A job gets one SIGTERM, although its script dies of the same signal.
 func TestOneSIGTERM(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
 	testenv.NeedPrograms(t, "setsid")
 	const late = `trap 'until [ -e "$DONE.late" ]; do sleep 0.01; done; exit 1' TERM; `
 
@@ -32,6 +33,7 @@ func TestOneSIGTERM(t *testing.T) {
 		{"nested", late + `CHILD_OF_TEST=$JOB "$SELF" & wait`, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
 			done := filepath.Join(t.TempDir(), "done")
 			p := run(t, child.Command{Grace: patient, Env: []string{"JOB=" + counter, "DONE=" + done, "SELF=" + os.Args[0]}}, "echo $$; "+test.script)
 			program, job := p.pid(), p.pid()
@@ -76,6 +78,7 @@ func TestSIGTERMForOtherGroups(t *testing.T) {
 // A parent may wait for its job in another session without passing the signal on.
 func TestSIGTERMBelowSilentParent(t *testing.T) {
 	testenv.Long(t)
+	t.Parallel()
 	testenv.NeedPrograms(t, "setsid")
 	const job = `trap 'echo term; exit' TERM; echo ready; while :; do sleep 0.01; done`
 	p := run(t, child.Command{Grace: 6 * time.Second, Env: []string{"JOB=" + job}}, `sh -c 'trap : TERM; setsid sh -c "$JOB"; :'; :`)

@@ -21,11 +21,16 @@ const timedOut = 124
 // stopped.
 var cutOff = []int{timedOut, Signalled + int(syscall.SIGKILL), Signalled + int(syscall.SIGTERM)}
 
-// wasStopped reports whether a signal has ended a process, or its own program. SIGPIPE only says that
-// nobody reads its output any more.
+// wasStopped reports whether a signal has ended a process, or its own program. SIGPIPE only says
+// that nobody reads its output any more.
 func wasStopped(status syscall.WaitStatus) bool {
 	killed := status.Signaled() && status.Signal() != syscall.SIGPIPE
 	return killed || slices.Contains(cutOff, status.ExitStatus())
+}
+
+// endedBySignal reports whether a process has died of sig, or has the exit code that reports it.
+func endedBySignal(status syscall.WaitStatus, sig syscall.Signal) bool {
+	return status.Signal() == sig || status.ExitStatus() == Signalled+int(sig)
 }
 
 // interruption is what the supervisor knows of the interrupts that the program has received.
@@ -229,9 +234,13 @@ func (s *supervisor) endFollowsInterrupt() bool {
 		return true
 	}
 	return slices.ContainsFunc(interrupts, func(sig syscall.Signal) bool {
-		reports := s.status.Signal() == sig || s.status.ExitStatus() == Signalled+int(sig)
-		return s.heeded.has(sig) && (reports || !wasStopped(s.status))
+		return s.heeded.has(sig) && (endedBySignal(s.status, sig) || !wasStopped(s.status))
 	})
+}
+
+// sharedSIGINT reports whether the program has got a SIGINT that the caller has got too.
+func (s *supervisor) sharedSIGINT() bool {
+	return s.forwarded.has(syscall.SIGINT) || (s.together && s.received.has(syscall.SIGINT))
 }
 
 // gotCtrlC reports whether the program has failed after a SIGINT for its group that neither the

@@ -92,18 +92,27 @@ func procPath(pid int, names ...string) string {
 	return "/proc/" + strconv.Itoa(pid) + "/" + strings.Join(names, "/")
 }
 
-// signal signals the program's group if f has a process of it, and each other process of f.
+// signal signals the program's group if f has a process of it, and each other process of f. The
+// group is first, or a script could go on after a step that the signal has ended.
 func (s *supervisor) signal(f family, sig syscall.Signal) {
-	group := false
-	for _, p := range f {
-		if p.group == s.pid {
-			group = true
-		} else {
-			s.signalOne(p, sig)
-		}
-	}
-	if group {
+	others := f.running(func(p process) bool { return p.group != s.pid })
+	if len(others) < len(f) {
 		syscall.Kill(-s.pid, sig)
+	}
+	for _, p := range others {
+		s.signalOne(p, sig)
+	}
+}
+
+// signalSome signals the chosen processes. Only if they are all can it signal the group, which also
+// reaches a child that has just been started.
+func (s *supervisor) signalSome(all, chosen family, sig syscall.Signal) {
+	if len(chosen) == len(all) {
+		s.signal(all, sig)
+		return
+	}
+	for _, p := range chosen {
+		s.signalOne(p, sig)
 	}
 }
 

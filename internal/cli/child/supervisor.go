@@ -284,8 +284,8 @@ func (s *supervisor) run(orders <-chan order, children <-chan childState) {
 			s.suspended(syscall.SIGTTIN)
 		}
 
-		// A pending interrupt would hide the next one. In the caller's group, groupHas needs it, and
-		// replaces the witness itself.
+		// A pending interrupt would hide the next one. In the caller's group, groupHas needs it,
+		// and replaces the witness itself.
 		if slices.ContainsFunc(interrupts, s.witnessed.has) && !s.together {
 			s.replaceWitness()
 		}
@@ -380,7 +380,7 @@ func (s *supervisor) childChanged(c childState) {
 		signal.Stop(s.direct) // it first delivers a signal that is on its way through the runtime
 
 		s.exited, s.status = true, c.status
-		s.handled = s.status == 0 && s.received.has(syscall.SIGINT)
+		s.handled = s.status == 0 && s.sharedSIGINT()
 		s.end(byItself, clock()+s.grace)
 	}
 }

@@ -21,10 +21,12 @@ func (s *supervisor) markTimedOut(now time.Duration) {
 	}
 }
 
-// timeLimit returns when the first timeout(1) among the processes expires, or 0.
-func timeLimit(line []process) (first time.Duration) {
+// timeLimit returns when the first timeout(1) above a process expires, or 0. One within another
+// session limits only a step, and not that session as a whole.
+func (s *supervisor) timeLimit(line []process) (first time.Duration) {
 	for _, p := range line {
-		if p.name != "timeout" {
+		inside := p.session == line[0].session && p.session != s.session
+		if p.name != "timeout" || inside {
 			continue
 		}
 		if d := timeoutDuration(arguments(p.pid)); d > 0 {

@@ -16,9 +16,9 @@ import (
 // the witness, because Go's runtime unblocks signals.
 func startWitness(group int) int { return startIdle("signal-witness", group) }
 
-// startAlarm starts an idle process that dies of SIGINT alone. The witness shows a Ctrl-C only at the
-// next look, but this death wakes the supervisor at once. So it can tell the work that was running
-// from a daemon that the program's handler starts.
+// startAlarm starts an idle process that dies of SIGINT alone. The witness shows a Ctrl-C only at
+// the next look, but this death wakes the supervisor at once. So it can tell the work that was
+// running from a daemon that the program's handler starts.
 func startAlarm(group int) int { return startIdle("ctrl-c-alarm", group, syscall.SIGINT) }
 
 // startIdle must run on the main thread, whose mask the process inherits, and with which it ends.

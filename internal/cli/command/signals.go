@@ -72,6 +72,9 @@ func AwaitProgram(p *child.Process) child.Result {
 	return r
 }
 
+// EndScriptAfterCtrlC undoes AwaitProgram, for a command that has left its own work unfinished.
+func EndScriptAfterCtrlC() { handled.Store(false) }
+
 func hasTerminal() bool {
 	tty, err := os.Open("/dev/tty")
 	tty.Close()

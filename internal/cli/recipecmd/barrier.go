@@ -79,7 +79,8 @@ func (o *barrierFlags) run(ctx context.Context, a *command.Invocation, args []st
 				Ended: func(ctx context.Context, _ child.Result) error {
 					err := d.Leave(ctx)
 					if ctx.Err() != nil {
-						return nil // interrupted; the end of the session is the end of its membership
+						command.EndScriptAfterCtrlC() // the others may still be working
+						return nil                    // interrupted; the end of the session is the end of its membership
 					}
 					return err
 				},
