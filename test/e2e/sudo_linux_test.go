@@ -16,6 +16,9 @@ import (
 // sudoStep runs a step that its command may not signal, as under sudo. It prints its process id.
 const sudoStep = `setpriv --reuid 65534 sh -c 'echo $$; exec sleep 1000 >&- 2>&-'`
 
+// quotedStep is sudoStep for use between double quotes.
+var quotedStep = strings.ReplaceAll(sudoStep, "$", `\$`)
+
 // withoutKill runs a command that may not signal other users. That needs no sudoers file.
 func (c *cluster) withoutKill(t *testing.T, args ...string) *command {
 	limited := []string{"--bounding-set", "-kill", "--inh-caps", "-kill"}
@@ -90,10 +93,27 @@ func TestJobOfAnotherUser(t *testing.T) {
 		r.says(0)
 	})
 
+	t.Run("killed parent", func(t *testing.T) {
+		parent := `sh -c "` + quotedStep + `; :"`
+		r := c.withoutKill(t, append(strings.Fields("lock killed"+flags), "echo $$; "+parent+"; exit 143")...)
+		program, step := r.pid(), r.step()
+		testenv.AwaitSurveys(t, step)
+		children, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", program))
+		pid, _ := strconv.Atoi(strings.TrimSpace(string(children)))
+		if pid <= 0 {
+			t.Fatalf("the program's children are %q", children)
+		}
+
+		syscall.Kill(pid, syscall.SIGTERM)
+		r.awaitLine("WARNING: keeping")
+		syscall.Kill(step, syscall.SIGKILL)
+		r.says(143)
+	})
+
 	t.Run("nested", func(t *testing.T) {
 		inner := filepath.Join(t.TempDir(), "pid")
 		script := fmt.Sprintf(`%s lock inner -q --ttl 2m --grace 1h -- sh -c "%s; :" & echo $! >%s; wait`,
-			binary, strings.ReplaceAll(sudoStep, "$", `\$`), inner)
+			binary, quotedStep, inner)
 		r, step := start(t, "lock outer", script, true)
 
 		c.command("lock", "outer", "--try", "--", "true").says(124)
@@ -136,6 +156,7 @@ func TestDaemonOfAnotherUser(t *testing.T) {
 
 	for _, test := range []struct{ name, grace, script string }{
 		{"setsid", "1h", "setsid -f " + sudoStep},
+		{"in the session of a job", "1h", `setsid -f -w sh -c "(` + quotedStep + ` &); sleep 1000"`},
 		{"nohup", "100ms", "(" + sudoStep + " &)"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

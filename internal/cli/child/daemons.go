@@ -42,8 +42,8 @@ const (
 	work
 )
 
-// record is what the surveys have shown of one process in the supervisor's session, or of another
-// session as a whole.
+// record is what the surveys have shown of one process, or of another session as a whole. A process
+// of another user has its own, because sudo may run a job and its daemon in one session.
 type record struct {
 	seen     int           // number of the last survey that has found it
 	found    time.Duration // time of the first one, by clock
@@ -67,24 +67,31 @@ type surveys struct {
 	records     map[int]*record // by process id or session id
 	count       int
 	nextSurvey  time.Duration
-	lastMark    time.Duration // a process that began earlier, and is found only now, is work
-	hasTimedOut bool          // a timeout(1) in the program has expired
+	lastMark    time.Duration // time of the last call of markWork, or 0
+	lastTimeout time.Duration // when a timeout(1) in the program has last expired, or 0
 }
 
 // recordOf returns the record of p. A process that starts a session keeps its record, because the
 // session gets its id.
 func (s *supervisor) recordOf(p process) *record {
 	id := p.session
-	if id == s.session {
+	if id == s.session || p.otherUser {
 		id = p.pid
 	}
 	if s.records[id] == nil {
 		s.records[id] = &record{seen: s.count, found: clock()}
-		if p.started+clockTick < s.lastMark {
-			s.records[id].mark = work
-		}
+		s.markMissed(p)
 	}
 	return s.records[id]
+}
+
+// markMissed marks a process that began before an interrupt, but is found only now.
+func (s *supervisor) markMissed(p process) {
+	r := s.recordOf(p)
+	r.timedOut = p.started != 0 && p.started < s.lastTimeout
+	if r.timedOut || p.started+clockTick < s.lastMark {
+		r.mark = work
+	}
 }
 
 // isWork reports whether p, in the last survey, was work and not a daemon.
@@ -142,7 +149,7 @@ func (s *supervisor) awaited(f family) map[*record]bool {
 			return isSu(parent)
 		case p.pid == s.pid:
 			return true
-		case p.session == s.session && p.mayStop(): // it ends with the program, unlike a job of sudo -b
+		case p.session == s.session && !p.otherUser: // it ends with the program, unlike a job of sudo -b
 			return p.name != "sudo" || (hasParent && awaited[s.recordOf(parent)])
 		case !hasParent, parent.isSupervisor: // an orphan
 			return false
@@ -172,8 +179,8 @@ func isSu(p process) bool { return p.name == "su" || p.name == "runuser" }
 // passes the signal of timeout(1) only to its own child.
 func (s *supervisor) followStep(p, parent process) {
 	r := s.recordOf(p)
-	abandoned := r.timedOut && (r.underSu || !p.mayStop())
-	if parent.pid != 0 && s.recordOf(parent).abandoned && p.mayStop() {
+	abandoned := r.timedOut && (r.underSu || p.otherUser)
+	if parent.pid != 0 && s.recordOf(parent).abandoned && !p.otherUser {
 		abandoned = true
 	}
 
@@ -189,15 +196,19 @@ func (s *supervisor) followStep(p, parent process) {
 	}
 }
 
-// markWork marks the processes that hadn't detached at the given time, and returns the family.
-func (s *supervisor) markWork(at time.Duration) family {
+// markWork marks the work at an interrupt that came after the given time, and returns the family.
+func (s *supervisor) markWork(since time.Duration) family {
 	began := clock()
 	f := s.surveyNow()
 	s.lastMark = began
 
 	for _, r := range s.records {
-		if r.detached == 0 || r.detached > at {
+		justBefore := r.detached > since-surveyInterval
+		switch {
+		case r.detached == 0, r.detached > since, justBefore && r.wasLongAwaited():
 			r.mark = work
+		case justBefore:
+			r.mark = max(r.mark, maybeWork)
 		}
 	}
 	return f
@@ -219,10 +230,10 @@ func (s *supervisor) markAtEnd() {
 		justDetached := r.detached > recently
 
 		switch {
-		case p.session == s.session && p.mayStop(): // it may be a daemon just before its setsid
+		case p.session == s.session && !p.otherUser: // it may be a daemon just before its setsid
 		case r.detached == 0, justDetached && r.programsChild == p.pid:
 			r.mark = work
-		case justDetached && reportsStop && r.wasLongAwaited() && p.session == s.session:
+		case justDetached && reportsStop && r.detached > r.found && p.session == s.session: // a step of sudo
 			r.mark = work
 		case explained: // a handler may have started a daemon
 		case justDetached, reportsStop && r.wasLongAwaited():

@@ -38,7 +38,8 @@ func (s *supervisor) end(why endReason, kill time.Duration) {
 	if why == byItself {
 		s.markAtEnd()
 	} else {
-		s.markWork(s.lastLook - surveyInterval)
+		s.lookClosely()
+		s.markWork(s.lastLook)
 	}
 
 	s.ends = true
@@ -78,7 +79,7 @@ func (s *supervisor) mustEnd(f family) family {
 
 	return f.running(func(p process) bool {
 		switch {
-		case p.session != s.session && !s.isWork(p) && !p.mayStop(): // waiting would be in vain
+		case p.session != s.session && !s.isWork(p) && p.otherUser: // waiting would be in vain
 			return false
 		case p.session == s.session, p.pid == s.pid, withDaemons, s.recordOf(p).abandoned:
 			return true
@@ -153,8 +154,9 @@ func (s *supervisor) stopRest(now time.Duration) (done bool) {
 	// A server of another user won't end soon, but a killed process or a cut off job may.
 	mayEnd := left.running(func(p process) bool {
 		r := s.recordOf(p)
-		likelyJob := r.mark == work || (r.mark == maybeWork && r.wasLongAwaited())
-		return p.mayStop() || (likelyJob && s.cutShort())
+		likeDaemon := r.mark == maybeWork && p.session != s.session && !r.wasLongAwaited()
+		likelyJob := r.mark != unmarked && !likeDaemon
+		return !p.otherUser || (likelyJob && s.cutShort())
 	})
 	done = (s.exited && len(mayEnd) == 0) || now >= s.deadline()+killTimeout
 	if done {
@@ -180,7 +182,7 @@ func nestedCommands(left, jobs family) map[int]bool {
 func (s *supervisor) markKilled() {
 	f := s.surveyNow()
 	for _, p := range f {
-		if parent, ok := f[p.parent]; ok && parent.mayStop() && s.recordOf(p).detached == 0 {
+		if parent, ok := f[p.parent]; ok && !parent.otherUser && s.recordOf(p).detached == 0 {
 			s.recordOf(p).mark = work
 		}
 	}
@@ -194,6 +196,6 @@ func (s *supervisor) keepers(left family) family {
 		return r.abandoned || (r.mark == work && s.cutShort())
 	}
 	return left.running(func(p process) bool {
-		return s.keepsGrant && !p.mayStop() && slices.ContainsFunc(left.line(p), isJob)
+		return s.keepsGrant && p.otherUser && slices.ContainsFunc(left.line(p), isJob)
 	})
 }

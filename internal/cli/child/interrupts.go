@@ -97,13 +97,20 @@ func (s *supervisor) look() {
 		}
 	}
 	if len(s.direct) > 0 && !s.ends {
-		s.markWork(s.lastLook - surveyInterval)
+		s.markWork(s.lastLook)
 	}
 	s.witnessed, s.lastLook = pending, now
 
 	if alive && !s.exited {
 		s.ignored = ignored
 	}
+}
+
+// lookClosely is for the moment before the supervisor sends an interrupt itself. What has detached
+// by then hasn't done so because of it.
+func (s *supervisor) lookClosely() {
+	s.surveyNow()
+	s.look()
 }
 
 func (s *supervisor) endWitness() {
@@ -138,7 +145,7 @@ func (s *supervisor) receive(sig syscall.Signal, began time.Duration) {
 		s.heeded.add(sig)
 	}
 
-	f := s.markWork(s.lastLook - surveyInterval)
+	f := s.markWork(s.lastLook)
 	for _, p := range f {
 		inGroup := p.group == s.pid || (s.together && p.group == f[s.witness].group)
 		if sig == syscall.SIGTERM && inGroup && p.started+clockTick <= began {
@@ -171,7 +178,7 @@ func (s *supervisor) forward(sig syscall.Signal) {
 		return
 	}
 
-	s.look()
+	s.lookClosely()
 	arrived := s.together && s.groupHas(sig)
 	s.forwarded.add(sig)
 	s.receive(sig, never)
@@ -230,7 +237,7 @@ func (s *supervisor) interrupted() bool {
 // endFollowsInterrupt reports whether the program has ended because of an interrupt that was seen,
 // and not by a later one that reached only the program or one of its steps.
 func (s *supervisor) endFollowsInterrupt() bool {
-	if s.hasTimedOut && s.status.ExitStatus() == timedOut {
+	if s.lastTimeout != 0 && s.status.ExitStatus() == timedOut {
 		return true
 	}
 	return slices.ContainsFunc(interrupts, func(sig syscall.Signal) bool {

@@ -20,15 +20,13 @@ type process struct {
 	name         string
 	isSupervisor bool               // of a nested command
 	started      time.Duration      // by clock, rounded down to a clockTick; 0 if unknown
+	otherUser    bool               // the supervisor may not signal it
 	runs         bool               // false for a zombie
 	status       syscall.WaitStatus // of a zombie, if the system shows that
 }
 
 // clockTick is the unit of times in /proc, on all architectures that Go supports.
 const clockTick = 10 * time.Millisecond
-
-// mayStop reports whether this process may signal p, which is false for one of another user.
-func (p process) mayStop() bool { return syscall.Kill(p.pid, 0) != syscall.EPERM }
 
 // family has the descendants of the supervisor, by process id.
 type family map[int]process

@@ -48,13 +48,18 @@ func (s *supervisor) walk() (f family, files int) {
 					continue
 				}
 				if p := readChild(pid, next[0]); p.pid != 0 {
-					f[pid] = p
+					f.add(p)
 					next = append(next, pid)
 				}
 			}
 		}
 	}
 	return f, files
+}
+
+func (f family) add(p process) {
+	p.otherUser = syscall.Kill(p.pid, 0) == syscall.EPERM
+	f[p.pid] = p
 }
 
 // childrenOf returns the children of all threads of a process.
@@ -118,7 +123,7 @@ func descendants(all family) family {
 
 	f := family{}
 	for next := slices.Clone(children[self]); len(next) > 0; next = next[1:] {
-		f[next[0].pid] = next[0]
+		f.add(next[0])
 		next = append(next, children[next[0].pid]...)
 	}
 	return f

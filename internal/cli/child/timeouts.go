@@ -15,8 +15,7 @@ func (s *supervisor) markTimedOut(now time.Duration) {
 		expired := r.limit != 0 && r.limit <= now
 		if expired && r.seen == s.count && r.detached == 0 {
 			r.mark, r.timedOut = work, true
-			s.hasTimedOut = true
-			s.lastMark = max(s.lastMark, r.limit+clockTick)
+			s.lastTimeout = max(s.lastTimeout, r.limit)
 		}
 	}
 }
