@@ -156,7 +156,7 @@ func (s *supervisor) stopRest(now time.Duration) (done bool) {
 		r := s.recordOf(p)
 		likeDaemon := r.mark == maybeWork && p.session != s.session && !r.wasLongAwaited()
 		likelyJob := r.mark != unmarked && !likeDaemon
-		return !p.otherUser || (likelyJob && s.cutShort())
+		return !p.otherUser || (likelyJob && (s.cutShort() || s.status != 0))
 	})
 	done = (s.exited && len(mayEnd) == 0) || now >= s.deadline()+killTimeout
 	if done {
