@@ -127,10 +127,10 @@ func (s *supervisor) survey(f family) {
 
 		switch {
 		case awaited[r]:
-			r.detached, r.limit = 0, earlier(r.limit, s.timeLimit(f.line(p)))
+			r.detached, r.limit = 0, earlier(r.limit, s.timeLimit(f.ancestry(p)))
 		case r.detached == 0:
 			r.detached = now
-			for _, above := range f.line(p) { // a daemon's new child is as old as the daemon
+			for _, above := range f.ancestry(p) { // a daemon's new child is as old as the daemon
 				r.detached = earlier(r.detached, s.recordOf(above).detached)
 			}
 		}

@@ -12,7 +12,7 @@ import (
 // one that hangs in the kernel.
 const killTimeout = 10 * time.Second
 
-// ending is the supervisor's state from the time when the program is told to end, or has ended.
+// ending is the state in which the supervisor stops the program, or what it has left behind.
 type ending struct {
 	ends bool
 	why  endReason
@@ -74,7 +74,6 @@ func (s *supervisor) stopsDaemons() bool {
 // mustEnd returns the processes of f that the supervisor stops and waits for.
 func (s *supervisor) mustEnd(f family) family {
 	s.survey(f)
-
 	withDaemons, withWork := s.stopsDaemons(), s.cutShort()
 
 	return f.running(func(p process) bool {
@@ -93,7 +92,7 @@ func (s *supervisor) mustEnd(f family) family {
 func (s *supervisor) terminate(left family, session int) {
 	all := left.running(func(p process) bool { return p.session == session })
 	chosen := all.running(func(p process) bool {
-		return !slices.ContainsFunc(left.line(p), func(above process) bool {
+		return !slices.ContainsFunc(left.ancestry(p), func(above process) bool {
 			// The child of a process that has got the signal may be a step of its cleanup.
 			return above.isSupervisor || (above.group == p.group && s.recordOf(above).terminated)
 		})
@@ -169,7 +168,7 @@ func (s *supervisor) stopRest(now time.Duration) (done bool) {
 func nestedCommands(left, jobs family) map[int]bool {
 	commands := map[int]bool{}
 	for _, job := range jobs {
-		for _, p := range left.line(job) {
+		for _, p := range left.ancestry(job) {
 			if p.isSupervisor {
 				commands[p.pid], commands[p.parent] = true, true
 			}
@@ -196,6 +195,6 @@ func (s *supervisor) keepers(left family) family {
 		return r.abandoned || (r.mark == work && s.cutShort())
 	}
 	return left.running(func(p process) bool {
-		return s.keepsGrant && p.otherUser && slices.ContainsFunc(left.line(p), isJob)
+		return s.keepsGrant && p.otherUser && slices.ContainsFunc(left.ancestry(p), isJob)
 	})
 }

@@ -47,7 +47,7 @@ type interruption struct {
 	ignoredAtEnd atomic.Uint64
 
 	witness   int  // process id, or 0; see startWitness
-	alarm     int  // likewise; see startAlarm
+	alarm     int  // process id, or 0; see startAlarm
 	isTimeout bool // the program is timeout(1), which sends its signal to its whole group
 
 	lastLook time.Duration // by clock

@@ -223,7 +223,7 @@ func byClock(t time.Time) time.Duration {
 }
 
 // Stop ends the program and all processes that it has started, with SIGTERM and, after grace, SIGKILL. It doesn't wait.
-// Only the first call has an effect.
+// Only the first call has an effect. ErrInterrupted as the reason spares daemons.
 func (p *Process) Stop(reason error, grace time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

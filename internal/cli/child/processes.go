@@ -31,17 +31,17 @@ const clockTick = 10 * time.Millisecond
 // family has the descendants of the supervisor, by process id.
 type family map[int]process
 
-// line returns p and its ancestors in the family.
-func (f family) line(p process) []process {
-	line := []process{p}
-	for len(line) < len(f) { // a process id that was reused during the search could make a cycle
-		parent, ok := f[line[len(line)-1].parent]
+// ancestry returns p and its ancestors in the family, nearest first.
+func (f family) ancestry(p process) []process {
+	list := []process{p}
+	for len(list) < len(f) { // a process id that was reused during the search could make a cycle
+		parent, ok := f[list[len(list)-1].parent]
 		if !ok {
 			break
 		}
-		line = append(line, parent)
+		list = append(list, parent)
 	}
-	return line
+	return list
 }
 
 // running returns the running processes for which keep is true.

@@ -410,7 +410,7 @@ func (s *supervisor) send(sig syscall.Signal) {
 func (s *supervisor) members() family {
 	f := s.surveyNow()
 	return f.running(func(p process) bool {
-		nested := slices.ContainsFunc(f.line(p), func(above process) bool { return above.isSupervisor })
+		nested := slices.ContainsFunc(f.ancestry(p), func(above process) bool { return above.isSupervisor })
 		return p.pid == s.pid || (p.session == s.session && !nested)
 	})
 }

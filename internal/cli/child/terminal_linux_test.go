@@ -6,6 +6,9 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -121,4 +124,54 @@ while :; do sleep 0.01; done`)
 
 	syscall.Kill(-pid, syscall.SIGKILL)
 	caller.Wait()
+}
+
+// A handler of Ctrl-C may start a daemon at once. The supervisor has noticed the key by then, which
+// it shows by replacing its alarm.
+func TestDaemonAfterCtrlC(t *testing.T) {
+	testenv.Long(t)
+	testenv.NeedPrograms(t, "setsid")
+	t.Parallel()
+	user, terminal := openTerminal(t)
+
+	caller := exec.Command(os.Args[0])
+	caller.Env = append(os.Environ(), `CHILD_OF_TEST=trap 'read x; echo $(setsid -f `+strings.ReplaceAll(sleeper, "'", `'\''`)+`); exit 1' INT
+setsid `+sleeper+` & wait`)
+	caller.Stdin, caller.Stdout = terminal, terminal
+	caller.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	if err := caller.Start(); err != nil {
+		t.Fatal(err)
+	}
+
+	screen := bufio.NewScanner(user)
+	nextPid := func() (pid int) {
+		for pid == 0 && screen.Scan() { // the terminal echoes the input
+			fmt.Sscan(screen.Text(), &pid)
+		}
+		return pid
+	}
+	alarm := func() string {
+		files, _ := filepath.Glob("/proc/[0-9]*/cmdline")
+		for _, file := range files {
+			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(file)))
+			args, _ := os.ReadFile(file)
+			if session, _ := unix.Getsid(pid); session == caller.Process.Pid && strings.HasSuffix(string(args), "ctrl-c-alarm\x00") {
+				return file
+			}
+		}
+		return ""
+	}
+
+	work := nextPid()
+	waitFor(t, "the alarm has started", func() bool { return alarm() != "" })
+	first := alarm()
+
+	io.WriteString(user, "\x03")
+	waitFor(t, "the alarm was replaced", func() bool { return !slices.Contains([]string{"", first}, alarm()) })
+	io.WriteString(user, "\n")
+	daemon := nextPid()
+
+	caller.Wait()
+	checkAlive(t, "the work", work, false)
+	checkAlive(t, "the daemon", daemon, true)
 }

@@ -22,9 +22,9 @@ func (s *supervisor) markTimedOut(now time.Duration) {
 
 // timeLimit returns when the first timeout(1) above a process expires, or 0. One within another
 // session limits only a step, and not that session as a whole.
-func (s *supervisor) timeLimit(line []process) (first time.Duration) {
-	for _, p := range line {
-		inside := p.session == line[0].session && p.session != s.session
+func (s *supervisor) timeLimit(ancestry []process) (first time.Duration) {
+	for _, p := range ancestry {
+		inside := p.session == ancestry[0].session && p.session != s.session
 		if p.name != "timeout" || inside {
 			continue
 		}
