@@ -18,9 +18,9 @@ func isVital(rt *route) bool {
 		spec.BreakLock.Info, spec.UpdateInstance.Info,
 		spec.ShowMetrics.Info, spec.ShowVersion.Info, spec.ShowLog.Info, spec.WhoAmI.Info,
 		spec.ListSessions.Info, spec.ListLeases.Info, spec.RaiseLevel.Info,
-		spec.ListQuotas.Info, spec.ReadQuota.Info, spec.PutQuota.Info, spec.DeleteQuota.Info,
+		spec.ReadQuota.Info, spec.PutQuota.Info, spec.DeleteQuota.Info,
 	}
-	families := []string{"health", "cluster", "limits", "set_limits", "access"}
+	families := []string{"health", "cluster", "limits", "set_limits", "quotas", "access"}
 	return rt.unthrottled || slices.Contains(families, rt.name) || slices.Contains(others, rt.spec)
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
@@ -123,7 +124,7 @@ func (e *effect) configuresQueue(path string) bool {
 func (e *effect) isFailedItem(path string, n *node, scope string) bool {
 	queue, rest := splitQueue(path)
 	id, failed := strings.CutPrefix(rest, queuenode.Failed+"/")
-	if !failed || !op.Within(queue, scope) {
+	if !failed || !rulekey.Covers(scope, queue) {
 		return false
 	}
 	id, note := strings.CutSuffix(id, "/about")

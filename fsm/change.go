@@ -52,7 +52,11 @@ func (s *state) checkCond(path string, n *node, c op.Cond, auth []op.Identity) *
 
 // checkGrowth returns an error if the quota has no room for new data of n, which is at path.
 func (m *machine) checkGrowth(c *caller, path string, n *node, data []byte) *op.Error {
-	return m.checkQuota(c, path, 0, int64(len(data))-int64(n.dataLen))
+	grown := int64(len(data)) - int64(n.dataLen)
+	if err := m.checkQuota(c, path, 0, grown); err != nil {
+		return err
+	}
+	return m.checkPrefixQuotas(c, path, 0, grown)
 }
 
 func (m *machine) putData(path string, old *node, data []byte) (*node, *op.Error) {
@@ -73,6 +77,7 @@ func (m *machine) putData(path string, old *node, data []byte) (*node, *op.Error
 	grown := int64(n.dataLen) - int64(old.dataLen)
 	m.dataBytes += grown
 	m.addSize(path, 0, grown)
+	m.addPrefixSize(path, 0, grown)
 	m.emit(op.Changed, path, n)
 	m.remember(op.Changed, old)
 	return n, nil

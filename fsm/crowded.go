@@ -94,7 +94,7 @@ func (m *machine) quotaSurplus(visits int) (paths []string, left int) {
 		all.turns = append(all.turns, q)
 
 		if idle {
-			q.marked, q.search.stack = false, []searchPosition{{dir: q.path}}
+			q.marked, q.search.stack = false, searchStart(q.path)
 		}
 		visits = q.search.advance(&m.state, visits)
 		if len(q.search.stack) > 0 {

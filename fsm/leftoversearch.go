@@ -3,8 +3,10 @@ package fsm
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -21,7 +23,18 @@ type leftoverSearch struct {
 	size            amount // of all leftovers, with the directories that lead to them
 }
 
-type searchPosition struct{ dir, after string }
+// searchPosition is the next child of dir after a name. Only names with the prefix count.
+type searchPosition struct{ dir, after, prefix string }
+
+// searchStart returns the stack with which the search below a quota begins.
+func searchStart(quota string) []searchPosition {
+	path, isPrefix := rulekey.Split(quota)
+	stack := []searchPosition{{dir: path}}
+	if isPrefix {
+		stack = append(stack, searchPosition{dir: op.Parent(path), after: op.Base(path), prefix: op.Base(path)})
+	}
+	return stack
+}
 
 type candidate struct {
 	path    string
@@ -37,6 +50,9 @@ walk:
 		at := &f.stack[len(f.stack)-1]
 		if dir, ok := s.nodes.Get(at.dir); ok && dir.children() > 0 {
 			for name := range dir.dir().names.After(at.after) {
+				if !strings.HasPrefix(name, at.prefix) {
+					break
+				}
 				if visits == 0 {
 					return 0
 				}

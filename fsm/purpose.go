@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -158,7 +159,7 @@ func (e *effect) purposeOfGrowth(scope string, withNotes bool) room.Purpose {
 		if !exists {
 			// A claim doesn't count: it takes its room from the reserve, so a client could repeat that for ever.
 			pays := withNotes && existed && old.kind == op.Ephemeral
-			if pays && op.Within(ev.Path, scope) && e.recordPurpose(ev.Path, old, scope) == room.Adds {
+			if pays && rulekey.Covers(scope, ev.Path) && e.recordPurpose(ev.Path, old, scope) == room.Adds {
 				notes++
 			}
 			continue

@@ -43,7 +43,8 @@ const (
 
 func (s *state) memory() int64 {
 	a := s.access
-	others := s.quotas.Len() + s.terms.Len() + a.accounts.Len() + a.owners.Len() + a.rules.Len() + a.grants.Len() + a.prefixes.Len()
+	others := s.quotas.Len() + s.prefixSizes.Len() + s.terms.Len() +
+		a.accounts.Len() + a.owners.Len() + a.rules.Len() + a.grants.Len() + a.prefixes.Len()
 	records := sessionBytes*int64(s.sessions.Len()) + aclRecordBytes*int64(s.nodes.acls.Len()) + otherBytes*int64(others)
 	// The counts of responses and texts have no allowance for the allocator.
 	return s.nodeMemory + records + (s.answerBytes+s.textBytes)*5/4

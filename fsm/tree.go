@@ -20,6 +20,7 @@ type treeNode struct {
 func (m *machine) add(path string, n *node, skipped uint64) {
 	m.insert(path, n)
 	m.linkChild(path, n, 1+skipped)
+	m.addPrefixSize(path, 1, int64(n.dataLen))
 	if n.kind == op.Ephemeral {
 		m.addEphemeral(n.rare.owner, path)
 	}
@@ -35,6 +36,7 @@ func (m *machine) deleteSubtree(all []treeNode) {
 		m.lockNodeDeleted(p.path, p.node)
 		quota, hadQuota := m.quotas.Get(p.path)
 		m.erase(p.path, p.node)
+		m.addPrefixSize(p.path, -1, -int64(p.node.dataLen))
 		if p.node.kind == op.Ephemeral {
 			m.removeEphemeral(p.node.rare.owner, p.path)
 		}

@@ -181,6 +181,9 @@ type SetACL struct {
 }
 
 // SetQuota limits the subtree at Path. A zero Quota removes the limit. The caller needs Admin on the node.
+//
+// From state version 11 on, Path may be that of a prefix rule, as in SetRule. The quota then covers
+// all recipes with that prefix, and the caller needs Admin on the root.
 type SetQuota struct {
 	Path  string
 	Quota Quota

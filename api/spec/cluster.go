@@ -61,7 +61,17 @@ var (
 	})
 	ListQuotas = newRoute[None, Quotas](Info{
 		Method: "GET", Path: "/v1/quotas", ID: "listQuotas", Headers: Reading,
-		Summary: "List the quotas, and how much of each is used", Answer: "The quotas of nodes that the caller may read, by path.",
+		Summary: "List the quotas, and how much of each is used", Answer: "The quotas of nodes and prefixes that the caller may read, by path.",
+	})
+	PutPrefixQuota = newRoute[QuotaWrite, QuotaAnswer](Info{
+		Method: "PUT", Path: prefixQuotaPattern, ID: "putPrefixQuota", Needs: AdministratorIfRules, Headers: administering,
+		Summary: "Set the quota of all recipes whose paths begin with a prefix, such as /queues/shop-",
+		Detail:  "The body is a quota as JSON. A missing field means no limit. This needs the permission to administer the root.",
+		Answer:  "The quota.",
+	})
+	DeletePrefixQuota = newRoute[NodePath, QuotaAnswer](Info{
+		Method: "DELETE", Path: prefixQuotaPattern, ID: "deletePrefixQuota", Needs: AdministratorIfRules, Headers: administering,
+		Summary: "Remove the quota of a prefix", Answer: "The prefix has no quota.",
 	})
 	WhoAmI = newRoute[None, Caller](Info{
 		Method: "GET", Path: "/v1/whoami", ID: "whoami", Needs: Public, Headers: InSession,
@@ -258,7 +268,9 @@ type Identity struct {
 	ID     string `json:"id"`
 }
 
-// Quotas has the quotas of subtrees.
+const prefixQuotaPattern = "/v1/quotas/prefix/{path}"
+
+// Quotas has the quotas of subtrees and prefixes.
 type Quotas struct {
 	Quotas []QuotaUse `json:"quotas"`
 }
@@ -271,4 +283,5 @@ type QuotaUse struct {
 	Bytes    int64  `json:"bytes"`
 	Exceeded bool   `json:"exceeded" doc:"it is above a soft limit, which refuses nothing"`
 	State    string `json:"state,omitempty" doc:"for people: ok, above a soft limit, nearly full, full, or above a hard limit"`
+	Prefix   bool   `json:"prefix,omitempty" doc:"the quota covers all recipes whose paths begin with its path"`
 }

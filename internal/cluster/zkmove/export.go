@@ -136,7 +136,7 @@ func (e *export) inspectSettings() {
 	}
 	for u := range e.m.Quotas() {
 		if own := e.m.Read(&op.Get{Path: jute.QuotaNode(u.Path)}, super).Data; u.Quota != parseQuota(own, true) && u.Quota != parseQuota(own, false) {
-			e.add(CannotHold, "quotas that were set on coord", fmt.Sprintf("%.200q", u.Path))
+			e.add(CannotHold, "quotas that were set on coord", fmt.Sprintf("%.200q", rulekey.Text(u.Path)))
 		}
 	}
 }

@@ -105,7 +105,7 @@ func (s *Selector) action(session op.SessionID, o op.Op) (a Action, recorded boo
 	case *op.SetACL:
 		a.Path, a.Detail = x.Path, entries(x.ACL)
 	case *op.SetQuota:
-		a.Path, a.Detail = x.Path, fields(x.Quota)
+		a.Path, a.Detail = ofKey(x.Path, fields(x.Quota))
 	case *op.OpenStandby:
 		a.Detail = fields(x)
 	case *op.SetLimits:
@@ -113,11 +113,11 @@ func (s *Selector) action(session op.SessionID, o op.Op) (a Action, recorded boo
 	case *op.LimitAccount:
 		a.Detail = fieldsExcept(x, func(v reflect.Value) bool { return v.CanInt() && v.Int() < 0 })
 	case *op.SetRule:
-		a.Path, a.Detail = ofRule(x.Path, entries(x.ACL))
+		a.Path, a.Detail = ofKey(x.Path, entries(x.ACL))
 	case *op.ClearHistory:
 		a.Path = x.Path
 	case *op.RemoveRule:
-		a.Path, a.Detail = ofRule(x.Path, "")
+		a.Path, a.Detail = ofKey(x.Path, "")
 	case *op.AddToken: // without the hash
 		a.Detail = "account=" + x.Account + " name=" + x.Token.Name
 		if x.Token.Expires != 0 {
@@ -220,11 +220,11 @@ func fieldsExcept(x any, skip func(reflect.Value) bool) string {
 	return strings.Join(all, " ")
 }
 
-// ofRule returns the path and the detail of a change to the rule with this key.
-func ofRule(key, grants string) (path, detail string) {
+// ofKey returns the path and the detail of a change to the rule or quota with this key.
+func ofKey(key, setting string) (path, detail string) {
 	path, isPrefix := rulekey.Split(key)
 	if isPrefix {
-		return path, strings.TrimSpace("prefix " + grants)
+		return path, strings.TrimSpace("prefix " + setting)
 	}
-	return path, grants
+	return path, setting
 }

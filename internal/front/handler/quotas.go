@@ -5,7 +5,10 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/protocol/rulekey"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -13,14 +16,44 @@ import (
 func ListQuotas(ctx context.Context, x Request, _ *spec.None) (*spec.Quotas, error) {
 	out := &spec.Quotas{Quotas: []spec.QuotaUse{}}
 	for u := range x.State().Quotas() {
-		if _, err := x.Read(ctx, &op.Get{Path: u.Path}, op.ReadOptions{}); err != nil { // the client may not read it
+		if !mayRead(ctx, x, u) {
 			continue
 		}
+		path, isPrefix := rulekey.Split(u.Path)
 		out.Quotas = append(out.Quotas, spec.QuotaUse{
-			Path: u.Path, Quota: spec.Quota(u.Quota), Nodes: u.Nodes, Bytes: u.Bytes, Exceeded: u.OverSoft(), State: quotaState(u),
+			Path: path, Prefix: isPrefix, Quota: spec.Quota(u.Quota), Nodes: u.Nodes, Bytes: u.Bytes,
+			Exceeded: u.OverSoft(), State: quotaState(u),
 		})
 	}
 	return out, nil
+}
+
+func mayRead(ctx context.Context, x Request, quota fsm.Usage) bool {
+	if _, isPrefix := rulekey.Split(quota.Path); isPrefix {
+		return x.State().Access().Allows(quota.Path, x.Auth(), op.Read)
+	}
+	_, err := x.Read(ctx, &op.Get{Path: quota.Path}, op.ReadOptions{})
+	return err == nil
+}
+
+// PutPrefixQuota answers spec.PutPrefixQuota.
+func PutPrefixQuota(ctx context.Context, x Request, in *spec.QuotaWrite) (*spec.QuotaAnswer, error) {
+	if err := checkPrefix(in.Path, "quota"); err != nil {
+		return nil, err
+	}
+	if x.State().Level() < stateversion.PrefixQuotas {
+		return nil, op.Errorf(op.Unsupported, "the quota of a prefix needs state version %d: see coord upgrade", stateversion.PrefixQuotas)
+	}
+
+	_, err := x.Do(ctx, &op.SetQuota{Path: rulekey.OfPrefix(in.Path), Quota: op.Quota(in.Quota)})
+	err = errcode.Explain(err, op.BadPath, "a prefix has at most %d bytes", op.MaxRulePathBytes)
+	err = errcode.Explain(err, op.QuotaExceeded, "the maximum of %d prefixes have a quota; remove one", op.MaxRules)
+	return &spec.QuotaAnswer{Path: in.Path, Quota: in.Quota}, err
+}
+
+// DeletePrefixQuota answers spec.DeletePrefixQuota.
+func DeletePrefixQuota(ctx context.Context, x Request, in *spec.NodePath) (*spec.QuotaAnswer, error) {
+	return PutPrefixQuota(ctx, x, &spec.QuotaWrite{NodePath: *in})
 }
 
 // ReadQuota answers spec.ReadQuota. The caller needs permission to read the top node of the subtree.

@@ -1,9 +1,11 @@
 // Package rulekey has the keys under which the state keeps access rules. The key of an ordinary
 // rule is its path. A prefix rule, such as that of all queues whose names begin with "shop-", has
 // a key that no valid path equals. So no rule of an earlier release can become a prefix rule.
+// The quota of a prefix has the same key as its rule.
 package rulekey
 
 import (
+	"iter"
 	"strings"
 
 	"github.com/coord-kv/coord/internal/protocol/recipenode"
@@ -37,6 +39,29 @@ func Split(key string) (path string, isPrefix bool) { return strings.CutSuffix(k
 func ValidPrefix(prefix string) bool {
 	return strings.HasSuffix(prefix, "-") && op.CheckPath(prefix) == nil &&
 		IsRecipeDir(op.Parent(prefix)[1:])
+}
+
+// Prefixes yields the beginnings of path that end at a hyphen in its second name, the shortest
+// first. These include each valid prefix that covers path.
+func Prefixes(path string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		slashes := 0
+		for i := 0; i < min(len(path), op.MaxRulePathBytes) && slashes <= 2; i++ {
+			if path[i] == '/' {
+				slashes++
+			} else if path[i] == '-' && slashes == 2 && !yield(path[:i+1]) {
+				return
+			}
+		}
+	}
+}
+
+// Covers reports whether path is in the subtree of a key, or in a recipe with its prefix.
+func Covers(key, path string) bool {
+	if prefix, ok := Split(key); ok {
+		return strings.HasPrefix(path, prefix)
+	}
+	return op.Within(path, key)
 }
 
 // Text returns a key as messages show it.
