@@ -164,12 +164,14 @@ func TestConsoleViewsObeyRules(t *testing.T) {
 	f.administer(&op.SetRule{Path: "/config/x", ACL: only("shop")}, &op.SetRule{Path: "/config/private", ACL: only("shop")})
 	f.administer(&op.SetLevel{Level: fsm.MaxLevel}, &op.SetAccount{Name: "private"})
 	c.want(200, "ops", "PATCH /v1/accounts/ops?sessions=1")
+	c.want(200, "ops", `PUT /v1/prefix-quotas/queues/private- {"hard_count":1}`)
 	if a := c.ask("eve", "GET /ui/views/attention"); strings.Contains(a.Body, `"ops"`) {
 		t.Errorf("eve sees the limit of another account: %s", a.Body)
 	}
 	queries := map[string]string{
 		"children": "name=/locks&from=private", "events": "name=/config/x&since=" + session.Zxid, "rights": "name=/x",
 		"search": "filter=priv", "session": "name=" + session.ID, "find": "filter=priv", "attention": "", "ephemerals": "name=/locks/private",
+		"quotas": "name=/queues/private-x",
 	}
 	for name := range view.All(nil) {
 		query, secret := cmp.Or(queries[name], "name=x"), "private"

@@ -35,6 +35,9 @@ func (c *call) export(in *spec.Export) error {
 		if in.ForRestore {
 			src = treefile.ForRestore(in.Path, src, now, func(*treefile.Node) bool { return true })
 		}
+		if in.PrefixQuotas { // on request, because the commands of release 0.10 refuse such a file
+			src = src.WithPrefixQuotas(in.Path, handler.PrefixQuotasIn(v, in.Path, c.who.Auth))
+		}
 		return c.sendFile(in, size, src)
 	}
 	return c.withPast(v, func(r *past.Reader) error {

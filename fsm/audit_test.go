@@ -158,8 +158,11 @@ func audit(t *testing.T, m *machine) {
 	}
 	for path, q := range s.quotas.Snapshot().All() {
 		all.Add(hash(tagQuota, appendQuota(nil, path, q)))
-		auditExists(t, s, path)
+		if !s.isPrefixQuotaKey(path) {
+			auditExists(t, s, path)
+		}
 	}
+	auditPrefixes(t, s)
 	for record := range s.memberRecords() {
 		all.Add(hash(tagMembers, record))
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
@@ -33,14 +34,19 @@ func (v *View) Largest(auth []op.Identity) room.Use {
 	return u
 }
 
-// LargestIn is like Largest for the subtree of a quota, by the number of nodes or by the size of their data.
+// LargestIn is like Largest for the subtree or prefix of a quota, by the number of nodes or by the size of their data.
 func (v *View) LargestIn(path string, byNodes bool, auth []op.Identity) room.Use {
 	unit, measure := "byte", func(_, bytes int64) int64 { return bytes }
 	if byNodes {
 		unit, measure = "node", func(nodes, _ int64) int64 { return nodes }
 	}
 	s := v.State.(*state)
-	u, amount := s.largestIn(path, auth, measure)
+	largest := s.largestIn
+	if _, isPrefix := rulekey.Split(path); isPrefix {
+		largest = s.largestRecipe
+	}
+
+	u, amount := largest(path, auth, measure)
 	u.RefusesWorkers = u.Kind == room.Items && s.stateVersion < stateversion.Reserves && op.Within(u.Path+queuenode.Claims, path)
 	u.Amount = phrase.Plural(int(amount), unit)
 	return u
@@ -126,6 +132,44 @@ func (s *state) largestIn(path string, auth []op.Identity, measure func(nodes, b
 		visible = s.May(next, auth, op.Read) && (listed || !s.access.Allows(path, auth, op.Read))
 		path = next
 	}
+}
+
+// maxRecipes is maxCompared for the recipes with a prefix, of which a team can have many.
+const maxRecipes = 2000
+
+// largestRecipe is largestIn for the key of a prefix. It names a recipe only if that is the largest
+// for certain.
+func (s *state) largestRecipe(key string, auth []op.Identity, measure func(nodes, bytes int64) int64) (room.Use, int64) {
+	sizeOf := func(path string) int64 {
+		u, _ := s.Usage(path)
+		return measure(u.Nodes, u.Bytes)
+	}
+	prefix, _ := rulekey.Split(key)
+
+	largest, most := "", int64(0)
+	unseen, compared := sizeOf(key), 0
+	for path := range s.recipesWith(prefix) {
+		size := sizeOf(path)
+		if size > most {
+			largest, most = path, size
+		}
+		unseen -= size
+		compared++
+		if most >= unseen || compared == maxRecipes {
+			break
+		}
+	}
+
+	items, _ := s.Usage(largest + queuenode.Items)
+	switch u, ok := s.recipeUse(largest, most, sizeOf); {
+	case most == 0:
+		return room.Use{Kind: room.Nothing}, 0
+	case most < unseen, !plainPath.MatchString(largest), !s.May(largest, auth, op.Read):
+		return room.Use{Kind: room.Recipes, Path: op.Parent(prefix)}, 0
+	case ok && (u.Kind != room.Items || items.Nodes > 1): // an empty queue has no backlog
+		return u, most
+	}
+	return room.Use{Kind: room.Recipe, Path: largest}, most
 }
 
 // recipeUse describes the node at path if that is a queue or a configuration, or a part of a queue.

@@ -268,7 +268,7 @@ type Identity struct {
 	ID     string `json:"id"`
 }
 
-const prefixQuotaPattern = "/v1/quotas/prefix/{path}"
+const prefixQuotaPattern = "/v1/prefix-quotas/{path}"
 
 // Quotas has the quotas of subtrees and prefixes.
 type Quotas struct {

@@ -20,6 +20,8 @@ type Export struct {
 	Deleted    string `json:"deleted" doc:"only the nodes that were deleted at this zxid, or in a range such as 40-45 by the caller of its last request; each as it was before"`
 	ForRestore bool   `json:"for_restore" doc:"add the next sequence number of each directory, and write the delays of queues with the time that is left"`
 	ZooKeeper  bool   `json:"zookeeper" doc:"mark the containers and ACLs of ZooKeeper's clients, so that they behave the same after an import; coord export does"`
+
+	PrefixQuotas bool `json:"prefix_quotas" doc:"add the quotas of the prefixes in the subtree, unless the state is an older one; coord export does"`
 }
 
 // Check reports an unknown format or an invalid moment.

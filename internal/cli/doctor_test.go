@@ -433,6 +433,13 @@ func TestConditions(t *testing.T) {
 			d.finds(2, "warning [quota] n1, n2, n3: …is full…quota_exceeded, in the whole tree\ncoord quotas ls\nproblems: 1")
 			d.must("coord rm -R /junk -y")
 		}},
+		"quota of a prefix": {nil, func(d *drill) {
+			d.must("coord queues push shop-jobs x")
+			d.must("coord quotas set /queues/shop- --prefix --hard-count 4")
+			time.Sleep(time.Minute)
+			d.finds(2, "warning [quota] n1, n2, n3: …is full…in the recipes of 1 prefix\ncoord quotas ls\nproblems: 1")
+			d.must("coord queues rm shop-jobs")
+		}},
 		"two voters": {nil, func(d *drill) {
 			d.nodes[2].halt()
 			d.must("coord members rm n3 --timeout 5m")

@@ -49,6 +49,7 @@ var exampleCalls = map[string][]string{
 	"cancelItem":    {`'a', '7'`},
 	"failItem":      {`'a', '7', '9'`},
 	"failedItems":   {`'a'`},
+	"quotas":        {``},
 	"queueLimits":   {`'a'`},
 	"retryAll":      {`'-a'`},
 	"stopRun":       {`'a b', '7'`},

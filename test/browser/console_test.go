@@ -708,3 +708,23 @@ func TestQuotaOfNode(t *testing.T) {
 	p.see(".facts", "2 of 200")
 	p.inspect("quota")
 }
+
+// TestQuotaOfPrefix: the first screen names the largest queue, whose page shows the quota.
+func TestQuotaOfPrefix(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	m.do("POST", "/queues/shop-a/items", "x")
+	m.do("POST", "/queues/shop-jobs/items", strings.Repeat("x", 5000))
+	m.do("PUT", "/prefix-quotas/queues/shop-", `{"hard_count":200,"hard_bytes":5000}`)
+
+	p := m.open("")
+	p.see("main", "Queue shop-jobs is the largest with the prefix /queues/shop-")
+	p.inspect("prefix-warning")
+
+	for name, route := range map[string]string{"queue": "queues/shop-a", "node": "tree//queues/shop-a"} {
+		p = m.open(route)
+		p.see("main", "Quota of the prefix /queues/shop-")
+		p.see("main", "8 of 200")
+		p.inspect("prefix-" + name)
+	}
+}

@@ -17,12 +17,15 @@ type sample struct {
 }
 
 var routes = map[*spec.Info]sample{
-	spec.PutNode.Info:        {"PUT /nodes/x new", node},
-	spec.PutACL.Info:         {"PUT /nodes/x?acl {" + someACL + "}", nodeACL},
-	spec.PutQuota.Info:       {`PUT /nodes/x?quota {"hard_count":9}`, quota},
-	spec.DeleteQuota.Info:    {"DELETE /nodes/x?quota", quota},
-	spec.CreateSequence.Info: {"POST /nodes/x?sequence=n-", node},
-	spec.DeleteNode.Info:     {"DELETE /nodes/x", node},
+	spec.PutNode.Info:     {"PUT /nodes/x new", node},
+	spec.PutACL.Info:      {"PUT /nodes/x?acl {" + someACL + "}", nodeACL},
+	spec.PutQuota.Info:    {`PUT /nodes/x?quota {"hard_count":9}`, quota},
+	spec.DeleteQuota.Info: {"DELETE /nodes/x?quota", quota},
+
+	spec.PutPrefixQuota.Info:    {`PUT /prefix-quotas/queues/x- {"hard_count":9}`, prefixQuota},
+	spec.DeletePrefixQuota.Info: {"DELETE /prefix-quotas/queues/x-", prefixQuota},
+	spec.CreateSequence.Info:    {"POST /nodes/x?sequence=n-", node},
+	spec.DeleteNode.Info:        {"DELETE /nodes/x", node},
 
 	spec.PutConfig.Info:      {`PUT /config/x {"values":{"a":"new"}}`, configuration},
 	spec.RollBackConfig.Info: {`POST /config/x/rollback {"version":1}`, configuration},

@@ -48,6 +48,8 @@ var (
 	nodeACL = node.changedBy("PUT /nodes/x?acl {" + someACL + "}")
 	quota   = node.then(`PUT /nodes/x?quota {"hard_count":7}`).about("/quotas")
 
+	prefixQuota = after(`PUT /prefix-quotas/queues/x- {"hard_count":7}`).about("/quotas")
+
 	// largeTree can't be deleted in one request.
 	largeTree = node.then(
 		`POST /txn {"ops":[`+strings.Repeat(leaf+",", 20)+leaf+`]}`,

@@ -17,6 +17,7 @@ import (
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/manual"
 	"github.com/coord-kv/coord/internal/protocol/treefile"
+	"github.com/coord-kv/coord/op"
 )
 
 func newExport(g *command.Globals) *cobra.Command {
@@ -87,7 +88,13 @@ func export(ctx context.Context, a *command.Invocation, args []string, in *spec.
 
 func fetchFile(ctx context.Context, a *command.Invocation, in *spec.Export) (text []byte, err error) {
 	if in.At == "" {
-		return download(ctx, a, exportRequest(a, in), in.Path)
+		in.PrefixQuotas = treefile.MayHavePrefixes(in.Path)
+		text, err = download(ctx, a, exportRequest(a, in), in.Path)
+		if in.PrefixQuotas && errors.Is(err, &op.Error{Code: op.UnknownField}) { // members of release 0.10 have none
+			in.PrefixQuotas = false
+			return download(ctx, a, exportRequest(a, in), in.Path)
+		}
+		return text, err
 	}
 
 	err = withJournal(ctx, a, in.Path, true, func(a *command.Invocation) (err error) {
@@ -114,6 +121,9 @@ func exportRequest(a *command.Invocation, in *spec.Export) *coord.Request {
 	}
 	if in.ForRestore {
 		query.Set("for_restore", "true")
+	}
+	if in.PrefixQuotas {
+		query.Set("prefix_quotas", "true")
 	}
 	return &coord.Request{Method: spec.ExportSubtree.Method, Path: spec.ExportSubtree.URL(in.Path), Query: query, Header: a.ReadHeader()}
 }

@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -69,7 +71,24 @@ func subtrees(paths []string) string {
 	if slices.Contains(paths, op.Root) {
 		return "the whole tree, which also has the locks"
 	}
-	return phrase.Plural(len(paths), "subtree")
+
+	prefixes := 0
+	for _, path := range paths {
+		if _, isPrefix := rulekey.Split(path); isPrefix {
+			prefixes++
+		}
+	}
+
+	var parts []string
+	if n := len(paths) - prefixes; n > 0 {
+		parts = append(parts, phrase.Plural(n, "subtree"))
+	}
+	if prefixes == 1 {
+		parts = append(parts, "the recipes of 1 prefix")
+	} else if prefixes > 1 {
+		parts = append(parts, fmt.Sprintf("the recipes of %d prefixes", prefixes))
+	}
+	return strings.Join(parts, " and ")
 }
 
 func (m *Member) reportQuotas(subject string, paths []string, cause string) {
@@ -77,5 +96,10 @@ func (m *Member) reportQuotas(subject string, paths []string, cause string) {
 		m.conditions.Clear(condition.OverQuota, subject)
 		return
 	}
-	m.conditions.Raise(condition.OverQuota, subject, cause, "paths", paths[:min(len(paths), 10)])
+
+	var names []string
+	for _, path := range paths[:min(len(paths), 10)] {
+		names = append(names, rulekey.Text(path))
+	}
+	m.conditions.Raise(condition.OverQuota, subject, cause, "paths", names)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -16,16 +17,36 @@ import (
 func ListQuotas(ctx context.Context, x Request, _ *spec.None) (*spec.Quotas, error) {
 	out := &spec.Quotas{Quotas: []spec.QuotaUse{}}
 	for u := range x.State().Quotas() {
-		if !mayRead(ctx, x, u) {
-			continue
+		if mayRead(ctx, x, u) {
+			out.Quotas = append(out.Quotas, NewQuotaUse(u))
 		}
-		path, isPrefix := rulekey.Split(u.Path)
-		out.Quotas = append(out.Quotas, spec.QuotaUse{
-			Path: path, Prefix: isPrefix, Quota: spec.Quota(u.Quota), Nodes: u.Nodes, Bytes: u.Bytes,
-			Exceeded: u.OverSoft(), State: quotaState(u),
-		})
 	}
 	return out, nil
+}
+
+// NewQuotaUse returns a quota as responses have it.
+func NewQuotaUse(u fsm.Usage) spec.QuotaUse {
+	path, isPrefix := rulekey.Split(u.Path)
+	return spec.QuotaUse{
+		Path: path, Prefix: isPrefix, Quota: spec.Quota(u.Quota), Nodes: u.Nodes, Bytes: u.Bytes,
+		Exceeded: u.OverSoft(), State: quotaState(u),
+	}
+}
+
+// PrefixQuotasIn returns the quotas of the prefixes in a subtree that the caller may read.
+func PrefixQuotasIn(v *fsm.View, root string, auth []op.Identity) treefile.PrefixQuotas {
+	if !treefile.MayHavePrefixes(root) {
+		return nil
+	}
+
+	all := treefile.PrefixQuotas{}
+	for u := range v.Quotas() {
+		prefix, isPrefix := rulekey.Split(u.Path)
+		if isPrefix && op.Within(prefix, root) && v.Access().Allows(u.Path, auth, op.Read) {
+			all[prefix] = u.Quota
+		}
+	}
+	return all
 }
 
 func mayRead(ctx context.Context, x Request, quota fsm.Usage) bool {

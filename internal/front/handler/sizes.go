@@ -12,6 +12,7 @@ import (
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/protocol/manual"
 	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -125,10 +126,24 @@ func describe(b frontend.Backend, who *access.Caller, o op.Op, e *op.Error) stri
 		reasons = append(reasons, exceeds(e, l))
 	}
 	text := strings.Join(reasons, "; or ")
-	if u, _ := v.Usage(e.Path); e.Code == op.QuotaExceeded && u.Quota != (op.Quota{}) {
-		return text + ". " + v.LargestIn(e.Path, e.Limit == u.Quota.HardCount, who.Auth).String()
+	if u := refusingQuota(v, e); u.Quota != (op.Quota{}) {
+		return text + ". " + v.LargestIn(u.Path, e.Limit == u.Quota.HardCount, who.Auth).String()
 	}
 	return text
+}
+
+// refusingQuota returns the quota that has caused e, or a zero one. The path of the error is that
+// of a node or a prefix, and a recipe can have the prefix itself as its name.
+func refusingQuota(v *fsm.View, e *op.Error) (u fsm.Usage) {
+	if e.Code != op.QuotaExceeded {
+		return u
+	}
+
+	u, _ = v.Usage(rulekey.OfPrefix(e.Path))
+	if e.Limit != u.Quota.HardCount && e.Limit != u.Quota.HardBytes {
+		u, _ = v.Usage(e.Path)
+	}
+	return u
 }
 
 // describeSessions returns the reason why a client can't open another session.
@@ -174,10 +189,14 @@ func limitsHit(v *fsm.View, o op.Op, e *op.Error) (hit []limit) {
 	has := func(f func(op.Op) bool) bool { return slices.ContainsFunc(all, f) }
 	_, opens := o.(*op.OpenSession)
 	if e.Code == op.QuotaExceeded {
-		u, _ := v.Usage(e.Path)
+		u := refusingQuota(v, e)
 		ephemeral := u.Quota == (op.Quota{}) && has(createsEphemeral)
-		add(u.Quota.HardCount, true, limit{"of its quota", "the subtree would have %d nodes"})
-		add(u.Quota.HardBytes, true, limit{"of its quota", "the subtree would have %d bytes"})
+		quota, subject := "of its quota", "the subtree"
+		if _, isPrefix := rulekey.Split(u.Path); isPrefix {
+			quota, subject = "of their quota", "the recipes with the prefix "+strings.ReplaceAll(e.Path, "%", "%%")
+		}
+		add(u.Quota.HardCount, true, limit{quota, subject + " would have %d nodes"})
+		add(u.Quota.HardBytes, true, limit{quota, subject + " would have %d bytes"})
 		add(l.Ephemerals, ephemeral, limit{"ephemerals", "the session would have %d ephemeral nodes"})
 		add(l.EventBytes, ephemeral, limit{"event_bytes", "the end of the session would cause %d bytes of events"})
 		return hit

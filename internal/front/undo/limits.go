@@ -9,6 +9,7 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
+	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/op"
 )
@@ -27,7 +28,7 @@ func (r *Refusal) Unwrap() error { return r.Err }
 // demand adds up what the steps of a plan take from the limits of the cluster. Other clients can still use that up before an undo ends.
 type demand struct {
 	memory   int64
-	quotas   map[string]*growth // of the subtrees that have a quota now
+	quotas   map[string]*growth // of the subtrees and prefixes that have a quota now
 	tooLarge *Refusal           // the first node that no transaction accepts
 }
 
@@ -91,14 +92,21 @@ func (d *demand) grow(w *walk, path string, nodes int64, bytes int) {
 		each = queueNodeBytes
 	}
 	d.memory += nodes*int64(each+len(path)) + int64(bytes)
+
+	add := func(key string) {
+		if g := d.growthOf(w, key); g != nil {
+			g.nodes += nodes
+			g.bytes += int64(bytes)
+		}
+	}
+	for prefix := range rulekey.Prefixes(path) {
+		add(rulekey.OfPrefix(prefix))
+	}
 	if nodes != 0 { // a node's own quota comes and goes with it
 		path = op.Parent(path)
 	}
 	for ; path != ""; path = op.Parent(path) {
-		if g := d.growthOf(w, path); g != nil {
-			g.nodes += nodes
-			g.bytes += int64(bytes)
-		}
+		add(path)
 	}
 }
 
@@ -114,7 +122,12 @@ func (d *demand) growthOf(w *walk, path string) *growth {
 	if d.quotas == nil {
 		d.quotas = map[string]*growth{}
 	}
-	d.quotas[path] = &growth{Usage: usage, hidden: !w.view.May(path, w.Auth, op.Read)}
+
+	readable := w.view.May(path, w.Auth, op.Read)
+	if _, isPrefix := rulekey.Split(path); isPrefix {
+		readable = w.view.Access().Allows(path, w.Auth, op.Read)
+	}
+	d.quotas[path] = &growth{Usage: usage, hidden: !readable}
 	return d.quotas[path]
 }
 
@@ -153,11 +166,16 @@ func (g *growth) refusal() *Refusal {
 	if g.hidden {
 		detail = holder + " has no room for the undo"
 	}
-	return &Refusal{&op.Error{Code: op.QuotaExceeded, Path: g.Path, Detail: detail}, next + orForce}
+
+	path, _ := rulekey.Split(g.Path)
+	return &Refusal{&op.Error{Code: op.QuotaExceeded, Path: path, Detail: detail}, next + orForce}
 }
 
 // describeQuota names the quota at path, and the way to more room.
 func describeQuota(path string) (holder, next string) {
+	if prefix, isPrefix := rulekey.Split(path); isPrefix {
+		return "the quota of the prefix " + prefix, "raise it with coord quotas set --prefix, or delete other recipes with that prefix"
+	}
 	if role, dir, _ := queue.RoleOf(path); role == queue.Directory && path != dir {
 		return "the queue " + op.Base(dir), "raise its limits with coord queues limits"
 	}
@@ -165,8 +183,13 @@ func describeQuota(path string) (holder, next string) {
 }
 
 // quotaUsedUp rewords a quota_exceeded. The usual text blames the largest part of the subtree, but here the undo is what needs the room.
-func quotaUsedUp(err error) error {
+func quotaUsedUp(v *fsm.View, err error) error {
 	e, _ := errors.AsType[*op.Error](err)
-	holder, next := describeQuota(e.Path)
+	key := rulekey.OfPrefix(e.Path)
+	if _, isPrefix := v.Usage(key); !isPrefix {
+		key = e.Path
+	}
+
+	holder, next := describeQuota(key)
 	return &op.Error{Code: e.Code, Outcome: e.Outcome, Path: e.Path, Detail: holder + " has no room for the rest of the undo; " + next}
 }

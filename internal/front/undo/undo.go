@@ -126,7 +126,7 @@ func (u *Undo) run(ctx context.Context, use func(*walk, *step) error) (*Report, 
 			conflicts, w.lead = 0, w.lead/2
 		case errors.Is(err, &op.Error{Code: op.QuotaExceeded}):
 			if !u.Force || s == nil || s.entries <= 1 {
-				return report, quotaUsedUp(err)
+				return report, quotaUsedUp(w.view, err)
 			}
 			w.position, w.most = start, s.entries/2 // a part of the step may fit
 		case !errors.Is(err, treefile.ErrConflict):

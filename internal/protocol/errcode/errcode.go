@@ -309,7 +309,7 @@ var table = map[op.Code]Info{
 	},
 	op.QuotaExceeded: {
 		Title: "A quota is used up", Status: 507, Exit: 1, ZooKeeper: -125,
-		HTTP:    "Start the workers of a backlog, delete what is not needed any more, or raise the quota with PUT ?quota.",
+		HTTP:    "Start the workers of a backlog, delete what is not needed any more, or raise the quota: with PUT ?quota, or PUT /v1/prefix-quotas/{path} for a prefix.",
 		Command: "start the workers of a backlog, delete what is not needed, or have the quota raised",
 		Go:      "Start the workers of a backlog, delete what is not needed any more, or raise the quota.",
 	},

@@ -19,6 +19,12 @@ const (
 	Versions                 // of the configuration at Path
 	Sessions
 	Responses
+
+	// Below the quota of a prefix:
+
+	Recipe  // the one at Path, which has no better way to make room than its removal
+	Recipes // in the directory at Path; the largest is unknown
+	Nothing // the write alone is too large
 )
 
 // Use is what takes the largest part of the room below a limit.
@@ -61,10 +67,20 @@ func (u Use) String() string {
 		what, step = "the failed items of the queue "+name, "coord queues drop "+name+" --all deletes them"
 	case Versions:
 		what, step = "the versions of the configuration "+name, "coord rm -R "+u.Path+"/.history deletes them, and keeps the values"
+	case Recipe:
+		step = listRecipes(op.Parent(u.Path))
+	case Recipes:
+		return "To make room, " + listRecipes(u.Path)
+	case Nothing:
+		return "The write alone needs more than that"
 	case Sessions:
 		what, step = "sessions and leases", EndSessions
 	case Responses:
 		what, step = "the responses that are stored for retries", ExpireResponses
 	}
 	return fmt.Sprintf("The largest part (%s) is %s: %s", u.Amount, what, step)
+}
+
+func listRecipes(dir string) string {
+	return "list the recipes with coord ls " + dir + ", and delete those that are no longer needed"
 }

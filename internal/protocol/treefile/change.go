@@ -11,10 +11,10 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Change is the difference for one node.
+// Change is the difference for one node, or for the quota of a prefix.
 type Change struct {
-	Path     string
-	Old, New *Node // Old is nil for a creation, and New for a deletion
+	Path     string // or the key of the prefix; see rulekey.Text
+	Old, New *Node  // Old is nil for a creation, and New for a deletion
 
 	line int // of the file; 0 for a deletion
 }

@@ -41,6 +41,8 @@ type entry struct {
 	quota   *op.Quota
 	implied bool // the file has only nodes below it
 
+	prefixes []prefixEntry // only of the top
+
 	nextSequence    uint64
 	unknownSequence bool
 
@@ -190,6 +192,8 @@ func (p *parser) field(e *entry, key, value *yaml.Node) (err error) {
 		err = e.setZooKeeper(value)
 	case "quota":
 		e.quota, err = p.quota(value)
+	case prefixField:
+		err = p.prefixQuotas(e, value)
 	case "next_sequence":
 		e.unknownSequence = value.Value == unknownSequence
 		if !e.unknownSequence {

@@ -15,7 +15,7 @@ import (
 
 // Plan is the difference between a subtree and a file.
 type Plan struct {
-	Changes  []Change // deletions, children first; then the others, parents first
+	Changes  []Change // quotas of prefixes; deletions, children first; the others, parents first
 	Extra    int      // nodes that only pruning would delete
 	Notes    []string // differences that remain
 	Warnings []string // what can harm an application
@@ -31,6 +31,7 @@ type Plan struct {
 	have     map[string]*Node // the subtree as it was compared
 	replaced map[string]bool  // the nodes whose covering ACL changes
 	equal    []op.Op          // checks of the values that stay
+	prefixes []prefixEntry    // see ComparePrefixes
 }
 
 // Mode says what a plan does with the nodes that exist.
@@ -64,7 +65,7 @@ func (f *File) Plan(root string, src Source, limits op.Limits, mode Mode) (*Plan
 		have[n.Path] = n
 	}
 	p := &Plan{root: root, limits: limits, mode: mode, have: have, Warnings: slices.Clone(f.lost)}
-	p.replaced = map[string]bool{}
+	p.replaced, p.prefixes = map[string]bool{}, want[root].prefixes
 	p.deleteOthers(have, want, mode == Prune)
 	children := map[string]int32{}
 	for path := range want {
@@ -259,7 +260,7 @@ func (p *Plan) Deletions() (n int) {
 // NeedsFit reports whether the plan depends on the state version.
 func (p *Plan) NeedsFit() bool {
 	return slices.ContainsFunc(p.Changes, func(c Change) bool {
-		return c.raisesSequence() || c.needsZooKeeper()
+		return c.raisesSequence() || c.needsZooKeeper() || c.isPrefix()
 	})
 }
 
@@ -270,6 +271,9 @@ func (p *Plan) Fit(stateVersion uint32) {
 	}
 	if stateVersion < stateversion.AsZooKeeper {
 		p.dropZooKeeper(stateVersion)
+	}
+	if stateVersion < stateversion.PrefixQuotas {
+		p.dropPrefixes(stateVersion)
 	}
 	p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool { return c.Empty() })
 }

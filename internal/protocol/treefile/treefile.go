@@ -31,6 +31,8 @@ type Node struct {
 
 	inherits   string // the node above whose ACL it has; may be ""
 	forRestore bool   // a file has its sequence
+
+	prefixQuotas PrefixQuotas // of the top node, with relative prefixes
 }
 
 // Source returns the page of a subtree that follows the path after, like op.Subtree, and whether there are more nodes.

@@ -93,7 +93,8 @@ func Write(w io.Writer, root string, src Source, f Format) error {
 	return out.Flush()
 }
 
-// field is a property of a node. Its value is nil, a string, a []string, a uint64 or an op.Quota.
+// field is a property of a node. Its value is nil, a string, a []string, a uint64, an op.Quota or
+// PrefixQuotas.
 type field struct {
 	name  string
 	value any
@@ -121,6 +122,9 @@ func fieldsOf(n *Node) []field {
 	}
 	if n.Quota != (op.Quota{}) {
 		fields = append(fields, field{"quota", n.Quota})
+	}
+	if len(n.prefixQuotas) > 0 {
+		fields = append(fields, field{prefixField, n.prefixQuotas})
 	}
 	switch {
 	case !n.forRestore:
@@ -201,6 +205,12 @@ func jsonValue(value any) string {
 		return "[" + strings.Join(quoted, ", ") + "]"
 	case op.Quota:
 		return "{" + strings.Join(quotaTexts(v, "%q: %d"), ", ") + "}"
+	case PrefixQuotas:
+		var lines []string
+		for _, prefix := range v.names() {
+			lines = append(lines, "      "+quote(prefix)+": "+jsonValue(v[prefix]))
+		}
+		return "{\n" + strings.Join(lines, ",\n") + "\n    }"
 	}
 	return "null"
 }
@@ -276,6 +286,12 @@ func yamlValue(value any, indent string) string {
 		return lines("", "- ", v)
 	case op.Quota:
 		return lines("", "", quotaTexts(v, "%s: %d"))
+	case PrefixQuotas:
+		var list []string
+		for _, prefix := range v.names() {
+			list = append(list, yamlString(prefix)+": {"+strings.Join(quotaTexts(v[prefix], "%s: %d"), ", ")+"}")
+		}
+		return lines("", "", list)
 	}
 	return " null\n"
 }

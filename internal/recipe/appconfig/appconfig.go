@@ -8,8 +8,8 @@
 //	/config/APP/.history/N            the same for the history, and the keys that were written directly
 //	/config/APP/.history/N/values     all values of this version
 //
-// and deletes the oldest versions above the limits: 100 versions, or 4 MiB of values. Each version has all values, not
-// only the changed ones. A version can therefore be read, compared and restored by itself, and deleting old versions is
+// and deletes the oldest versions above the limits: 100 versions, 4 MiB of values, or a quota. Each version has all
+// values, not only the changed ones. A version can therefore be read, compared and restored by itself, and deleting old versions is
 // cheap. The history is below the application's node, which has three advantages. A watch of /config/APP and its
 // children gets each commit as one transaction, without the nodes of the history. A quota of the application includes
 // the history, and the space of deleted versions is free for the new one. And deleting the application also deletes its

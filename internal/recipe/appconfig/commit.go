@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/coord-kv/coord/internal/protocol/borrowed"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/op"
 )
@@ -27,6 +28,7 @@ type Change struct {
 	Fences  []op.Op            // checks that must hold
 
 	rolledBack int64
+	giveWay    int // number of old versions to delete, because a quota has refused the change
 }
 
 // Committed is the result of a commit.
@@ -50,7 +52,7 @@ func (s *Settings) commit(ctx context.Context, app string, x Change, complete fu
 	}
 	dir := op.Join(Dir, app)
 	var c *current
-	res, err := attempt.Do(ctx, s.conn, func() (_ []op.Op, err error) {
+	plan := func() (_ []op.Op, err error) {
 		if c, err = s.read(ctx, dir, op.ReadOptions{Level: op.Linearizable}); err != nil {
 			return nil, err
 		}
@@ -59,16 +61,36 @@ func (s *Settings) commit(ctx context.Context, app string, x Change, complete fu
 		}
 		ops, err := s.plan(ctx, dir, c, x)
 		return slices.Concat(x.Fences, ops), err
-	})
+	}
+
+	// Old versions give way to a quota. The deletions are part of the commit, so one that fails all
+	// the same deletes nothing.
+	res, err := attempt.Do(ctx, s.conn, plan)
+	for errors.Is(err, &op.Error{Code: op.QuotaExceeded}) && x.giveWay < s.expendable(c) {
+		x.giveWay = max(1, 2*x.giveWay)
+		res, err = attempt.Do(ctx, s.conn, plan)
+	}
 	if err != nil {
 		return Committed{}, err
 	}
+
 	done := res.Results[len(res.Results)-1]
 	tag := *done.Stat
 	if c.changed <= res.Zxid { // otherwise this is a repetition, which has read a later state
 		tag.Mzxid = max(tag.Mzxid, c.changed)
 	}
 	return Committed{versionOf(done.Data, done.Stat), tag, res.Zxid}, nil
+}
+
+// expendable returns an upper bound for the number of versions that can give way to a quota. The
+// number of stored ones wouldn't do: a repeated request must replay each attempt of the first one,
+// which has deleted some.
+func (s *Settings) expendable(c *current) int {
+	// Members of release 0.10 would answer a repetition with the refusal of the first attempt.
+	if r, ok := s.conn.(attempt.Repeating); ok && r.Repeating() && r.StateVersion() < stateversion.VersionsGiveWay {
+		return 0
+	}
+	return int(min(c.Number, KeptCount)) - 1
 }
 
 func (x *Change) check() error {
@@ -364,7 +386,7 @@ func (p *plan) all(x Change, inherited Inherited) []op.Op {
 		Inherited
 	}{rec, inherited})
 
-	ops := append(p.forget(rec.Bytes), p.app(marshal(rec)))
+	ops := append(p.forget(rec.Bytes, x.giveWay), p.app(marshal(rec)))
 	if !p.now.has {
 		// Recognised by treefile/recognise.go.
 		ops = append(ops, &op.Create{Path: historyOf(p.dir)})
@@ -397,14 +419,16 @@ func (p *plan) app(data []byte) op.Op {
 func (c *current) cond() op.Cond { return op.Cond{Version: c.Node.Version, Mzxid: c.Node.Mzxid} }
 
 // forget deletes the oldest versions, so that a new one with this size fits into the limits.
-func (p *plan) forget(bytes int64) []op.Op {
+// It deletes at least giveWay of them, but for that never the newest, which a rollback needs.
+func (p *plan) forget(bytes int64, giveWay int) []op.Op {
+	giveWay = min(giveWay, len(p.kept)-1)
 	count := len(p.kept) + 1
 	for _, k := range p.kept {
 		bytes += k.bytes
 	}
 	var ops []op.Op
 	for _, k := range p.kept {
-		if count <= KeptCount && bytes <= KeptBytes {
+		if count <= KeptCount && bytes <= KeptBytes && len(ops) >= giveWay {
 			break
 		}
 		ops = append(ops, &op.Delete{Path: k.path, If: op.Always, Recursive: true})

@@ -44,6 +44,7 @@ const kinds = {
   backlog: c => [html`has ${plural(c.count, 'waiting item')}; the oldest was pushed ${age(c)} ago`, 'See whether a worker takes items', coord.showQueue(c.name)],
   failed: c => [`has ${plural(c.count, 'failed item')}`, 'Show why', coord.failedItems(c.name)],
   full: c => [`is at or near its limit, with ${plural(c.count, 'item')}`, 'Show its limits', coord.queueLimits(c.name)],
+  prefix: c => [html`is the largest with the prefix <bdi>${c.detail}</bdi>, whose quota is full or nearly full`, 'List the quotas', coord.quotas()],
 
   overdue: c => [html`is overdue: its run began ${age(c)} ago, and later starts are skipped`, 'If it hangs, stop the run', coord.stopRun(c.name, c.detail)],
   damaged: c => ['can’t start, because the record of its last run is damaged', 'Delete the record', coord.deleteLastRun(c.name)],

@@ -151,7 +151,7 @@ func stuckQueues(ctx context.Context, x handler.Request) (all []concern, complet
 			all = append(all, concern{Name: name, Kind: "full", Count: q.Length})
 		}
 	}
-	return all, complete && claims >= 0
+	return append(all, crowdedPrefixes(x, list)...), complete && claims >= 0
 }
 
 // stuckJobs lists overdue, unfinished and failed runs.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/op"
 )
@@ -127,6 +128,9 @@ func compare(x handler.Request, in *Upload) (*treefile.Plan, error) {
 		}
 		plan, err = file.Plan(in.Path, handler.SubtreeSource(v, in.Path, x.Auth()), v.Limits(), in.mode())
 	}
+	if err == nil {
+		plan.ComparePrefixes(handler.PrefixQuotasIn(v, in.Path, x.Auth()))
+	}
 	if _, known := errors.AsType[*op.Error](err); err != nil && !known {
 		err = op.Errorf(op.BadRequest, "%.200s: %v", in.File, err)
 	}
@@ -143,7 +147,7 @@ func newDifference(plan *treefile.Plan) *Difference {
 			fmt.Fprintln(tag, c.Old.Stat.ETag(), c.Old.Stat.Aversion, c.Old.Quota)
 		}
 		if len(out.Changes) < maxShown {
-			out.Changes = append(out.Changes, change{c.Verb(), c.Path, c.Details()})
+			out.Changes = append(out.Changes, change{c.Verb(), rulekey.Text(c.Path), c.Details()})
 		}
 	}
 	out.Tag = fmt.Sprintf("%.16x", tag.Sum(nil))

@@ -10,7 +10,7 @@ import { Action, Failure } from '../parts.js'
 import { authorization, failure, notConnected, send, withHint } from '../socket.js'
 
 const maxUpload = 1 << 20 // as in view/upload.go
-const exportURL = (path = '', format = '') => `/v1/export${escapePath(path)}?format=${format}&zookeeper`
+const exportURL = (path = '', format = '') => `/v1/export${escapePath(path)}?format=${format}&zookeeper&prefix_quotas`
 const nameOf = (path = '') => path.split('/').at(-1) || 'root'
 
 /** @type {(path: string, extension: string, content: BlobPart) => void} */

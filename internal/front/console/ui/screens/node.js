@@ -6,7 +6,7 @@ import { asHex, asJSON, asYAML, bytesOf, tokensOf } from '../data.js'
 import { ask, Head, show } from '../dialogs.js'
 import { count, date, plural, size } from '../format.js'
 import { eventual, nodeURL, useLive, view } from '../live.js'
-import { Action, Age, Choice, Facts, Failure, Flag, Missing, Section, SessionLink } from '../parts.js'
+import { Action, Age, Choice, Facts, Failure, Missing, Section, SessionLink } from '../parts.js'
 import { places, Places, waysFrom } from '../places.js'
 import { ReadOnly, useRights } from '../rights.js'
 import { go, href } from '../route.js'
@@ -16,6 +16,7 @@ import { Code, drafts, Editor, maxLines, saving } from './editor.js'
 import { Files, saveFile, upload } from './files.js'
 import { History } from './history.js'
 import { prune } from './prune.js'
+import { PrefixQuotas, Quota } from './quota.js'
 import { commitValue, committingValue, isKey, isValue, useApplication } from './values.js'
 
 export const join = (dir = '', name = '') => (dir === '/' ? '' : dir) + '/' + name
@@ -129,23 +130,6 @@ const Actions = ({ node, app, may, onEdit }) => html`<div class="line right">
   ${may.known && !may.upload && !may.delete && html`<${ReadOnly} path=${node.path} />`}
 </div>`
 
-function Quota({ path = '' }) {
-  /** @type {Live<{state?: string, nodes: number, bytes: number, quota: Record<string, number>}>} */
-  const { data } = useLive(eventual(nodeURL(path)) + '&quota')
-  if (!data?.state) return null
-
-  const { state, quota } = data
-  /** @type {(show: (n: number) => string, used: number, soft: number, hard: number) => string} */
-  const use = (show, used, soft, hard) => show(used) + (hard ? ` of ${show(hard)}` : '') + (soft ? ` (soft limit ${show(soft)})` : '')
-  const refuses = state === 'full' || state === 'above a hard limit'
-  const facts = {
-    State: html`<${Flag} kind=${refuses ? 'bad' : state !== 'ok' && 'warn'}>${state}<//>`,
-    Nodes: use(count, data.nodes, quota.soft_count, quota.hard_count),
-    Data: use(size, data.bytes, quota.soft_bytes, quota.hard_bytes),
-  }
-  return html`<${Section} title="Quota" /><${Facts} of=${facts} />`
-}
-
 /** @param {{node: TreeNode, may: Changes}} props */
 function About({ node: { path, stat }, may }) {
   const acl = useLive(eventual(nodeURL(path)) + '&acl').data?.acl
@@ -157,7 +141,7 @@ function About({ node: { path, stat }, may }) {
   }
   return html`<div>
     <${Section} title="Stat"><a href=${href('events', path)}>Watch events</a><//><${Facts} of=${facts} />
-    <${Quota} path=${path} />
+    <${Quota} path=${path} /><${PrefixQuotas} path=${path} />
     ${!stat.ephemeral_owner && html`<${Section} title="Subtree as a file" /><${Files} path=${path} mayUpload=${may.upload} />`}
     <${Section} title="ACL"><a href=${href('access', path)}>Check my rights</a><//>${acl && html`<${Grants} acl=${acl} />`}
   </div>`

@@ -9,6 +9,7 @@ import { href } from '../route.js'
 import { DetailsHead, ListScreen } from '../table.js'
 import { FailedItems } from './failed.js'
 import { commands, ItemData, questionsFor, urlOf, useItemRights } from './items.js'
+import { PrefixQuotas } from './quota.js'
 
 const long = 3600_000 // for a taken item, and for a backlog; as in view/attention.go
 
@@ -67,6 +68,7 @@ function Details({ name = '' }) {
     <${DetailsHead} name=${name}>${may.push ? html`<${Action} onClick=${questions.push}>Push…<//>` : readOnly}<//>
     <p class="dim">Up to ${plural(info.max_items, 'item')}. An item fails after ${plural(info.max_attempts, 'attempt')}. ${info.max_attempts !== 1 && retries(info)}</p>
     ${info.oldest && html`<p class="dim">The oldest waiting item was pushed <${Age} since=${info.oldest} /> ago.</p>`}
+    <${PrefixQuotas} path=${dir} />
     ${info.partial && html`<p class="warn">So many items are taken or wait for a retry that some taken ones may be missing here.</p>`}
     ${taken.length > 0 && html`<${Items} title="Taken" dir=${dir} items=${taken} total=${info.received} action=${fail} />`}
     <${Items} title="Waiting" dir=${dir} items=${others} total=${Math.max(0, info.length - info.received)} action=${cancel} />`
