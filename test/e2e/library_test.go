@@ -72,6 +72,8 @@ func TestLanguagesCalls(t *testing.T) {
 		{"failed-unlock", "", libraryFailedUnlock},
 		{"failed-check", "", libraryFailedCheck},
 		{"inner-lock", "", libraryInnerLock},
+		{"at-sessions", "", libraryAtSessions},
+		{"at-connections", "", libraryAtConnections},
 		{"cut-off", "", libraryCutOff},
 		{"election", "", libraryElection},
 		{"error-after-loss", "", libraryErrorAfterLoss},

@@ -1291,6 +1291,30 @@ var GrantLease = class extends Lease {
 // src/holder.js
 var TAKEN = ["lock_held", "node_exists", "no_space", "quota_exceeded"];
 var ROUND = 100;
+var LimitWait = class {
+  static {
+    __name(this, "LimitWait");
+  }
+  spent = 0;
+  #settings;
+  #allowed;
+  /** @param {import("./settings.js").Settings} settings */
+  constructor(settings) {
+    this.#settings = settings;
+    this.#allowed = settings.timeout;
+  }
+  /** Takes note of a failed attempt, and returns the time that is left. @param {CoordError} error */
+  leftAfter(error) {
+    if (atLimit(error)) return this.#allowed - this.spent;
+    const { timeout, sessionTtl } = this.#settings;
+    if (error.code === "lock_held") {
+      [this.#allowed, this.spent] = [timeout, 0];
+    } else if (![...TAKEN, "rate_limited"].includes(error.code)) {
+      this.#allowed = timeout + sessionTtl;
+    }
+    return Infinity;
+  }
+};
 var Holder = class extends Scope {
   static {
     __name(this, "Holder");
@@ -1353,22 +1377,25 @@ var Holder = class extends Scope {
     lease.forget();
     return lease;
   }
-  /** Waits for a grant. @returns {Promise<Held>} */
-  async acquire(wait = Infinity) {
+  /** Waits for a grant. @param {number} wait @param {LimitWait} [limitWait] */
+  async acquire(wait = Infinity, limitWait = void 0) {
     const began = now();
     for (; ; ) {
-      const held = await this.ask(wait, began);
+      const held = await this.ask(wait, began, limitWait);
       if (held) return held;
     }
   }
-  /** Asks for a grant, and returns null if the member responds without one. */
-  async ask(wait = 0, began = now()) {
+  /**
+   * Asks for a grant, and returns null if the member responds without one.
+   * @param {number} wait @param {number} began @param {LimitWait} [limitWait]
+   */
+  async ask(wait = 0, began = now(), limitWait = void 0) {
     const { timeout } = this.transport.settings;
     const limit = began + Math.max(wait, timeout);
     let patience = PATIENCE;
     for (; ; ) {
       try {
-        const held = await this.#attempt(began + wait, limit, patience);
+        const held = await this.#attempt(began + wait, limit, patience, Boolean(limitWait));
         this.backoff.reset();
         return held;
       } catch (failure) {
@@ -1380,10 +1407,15 @@ var Holder = class extends Scope {
         if (error.code === "closed") error = unreachable("the member doesn't respond");
         const outage = temporary.has(error) && this.transport.reached;
         const trouble = outage || ENDED.includes(error.code);
-        const left = (trouble ? limit : began + wait) - now();
-        if (!(trouble || TAKEN.includes(error.code)) || left <= 0) throw this.#explain(error);
+        const left = limitWait?.leftAfter(error) ?? (trouble ? limit : began + wait) - now();
+        if (!(trouble || TAKEN.includes(error.code)) || left <= 0) {
+          if (this.#lease) await leave();
+          throw this.#explain(error);
+        }
         patience = Math.min(1.5 * patience, Math.max(PATIENCE, timeout));
+        const paused = now();
         await this.backoff.wait(error, left);
+        if (limitWait && atLimit(error)) limitWait.spent += now() - paused;
         if (error.code === "rate_limited" && limit - now() < ROUND) {
           await leave();
           throw error;
@@ -1404,11 +1436,11 @@ var Holder = class extends Scope {
   }
   /**
    * @param {number} end of the wait @param {number} limit of the retries in an outage
-   * @param {number} patience
+   * @param {number} patience @param {boolean} optional as in a Request
    */
-  async #attempt(end, limit, patience) {
+  async #attempt(end, limit, patience, optional) {
     this.check();
-    const lease = this.#lease ?? await this.#open(limit);
+    const lease = this.#lease ?? await this.#open(limit, optional);
     this.check();
     let request = this.request;
     const left = Math.max(Math.ceil(end - now()), 0);
@@ -1432,12 +1464,12 @@ var Holder = class extends Scope {
     }
     return null;
   }
-  /** @param {number} limit */
-  async #open(limit) {
+  /** @param {number} limit @param {boolean} optional */
+  async #open(limit, optional) {
     const { sessionTtl, timeout } = this.transport.settings;
     const end = /* @__PURE__ */ __name(() => Math.min(limit, now() + timeout), "end");
     const lease = this.#lease = new GrantLease(this.transport);
-    await lease.open(sessionTtl, end());
+    await lease.open(sessionTtl, end(), { optional });
     void lease.tend();
     if (this.#previous?.exists) await this.#await(this.#previous.release(end()));
     this.#leftOver ||= Boolean(this.#previous?.exists);
@@ -1621,16 +1653,17 @@ var summary = /* @__PURE__ */ __name((error) => Buffer.from((0, import_node_util
 async function hold(holder, check, use, wait = Infinity, spares = void 0) {
   const inDemand = spares?.inDemand;
   spares?.lend(holder);
-  const held = await holder.acquire(wait);
+  const { settings } = holder.transport;
+  const endlessLock = spares && wait === Infinity;
+  const held = await holder.acquire(wait, endlessLock ? new LimitWait(settings) : void 0);
   const { grant } = held;
   held.fence = `${check.op === "term" ? "term:" : ""}${escapeName(check.dir)}=${grant.token}`;
   fences.set(grant, { held, requests: holder.requests });
-  const { timeout } = holder.transport.settings;
   let end = 0;
   try {
     const outcome = await holder.run(held, () => use(grant));
     if ("error" in outcome) throw outcome.error;
-    end = now() + timeout;
+    end = now() + settings.timeout;
     if (!(inDemand && holder.reusable)) await confirm(holder, held, check, end);
     else if (await unlock(holder, held, check, end)) spares.keep(holder);
     return outcome.value;

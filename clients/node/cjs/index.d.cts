@@ -50,7 +50,8 @@ export class Client {
 
   /**
    * Holds a lock while `use` runs, and throws GrantLostError if the lock was lost. After `waitMs`
-   * without the lock, it throws lock_held. Locks aren't reentrant.
+   * without the lock, it throws lock_held. Without `waitMs`, it throws rate_limited if a limit of
+   * the account refuses it for the timeout. Locks aren't reentrant.
    */
   lock<T>(
     name: string,

@@ -17,6 +17,38 @@ const TAKEN = ["lock_held", "node_exists", "no_space", "quota_exceeded"];
 const ROUND = 100; // with less time, an attempt may only get to a member that is down
 
 /**
+ * How long a lock without a `waitMs` is retried at a limit of its account.
+ *
+ * Its caller may hold what keeps the account there, and would then wait for ever. Only the pauses
+ * after refusals count, because an attempt may have spent its time in line or in an outage.
+ */
+export class LimitWait {
+  spent = 0;
+  #settings;
+  #allowed;
+
+  /** @param {import("./settings.js").Settings} settings */
+  constructor(settings) {
+    this.#settings = settings;
+    this.#allowed = settings.timeout;
+  }
+
+  /** Takes note of a failed attempt, and returns the time that is left. @param {CoordError} error */
+  leftAfter(error) {
+    if (atLimit(error)) return this.#allowed - this.spent;
+
+    const { timeout, sessionTtl } = this.#settings;
+    if (error.code === "lock_held") {
+      [this.#allowed, this.spent] = [timeout, 0]; // it has been in line
+    } else if (![...TAKEN, "rate_limited"].includes(error.code)) {
+      // The leases that an outage has left behind fill the account until they expire.
+      this.#allowed = timeout + sessionTtl;
+    }
+    return Infinity;
+  }
+}
+
+/**
  * Acquires one thing, as often as needed. If in doubt, it takes a new lease.
  *
  * Cancelling ends its wait, and signals its block (the program's function). The lease is no child
@@ -81,23 +113,26 @@ export class Holder extends Scope {
     return lease;
   }
 
-  /** Waits for a grant. @returns {Promise<Held>} */
-  async acquire(wait = Infinity) {
+  /** Waits for a grant. @param {number} wait @param {LimitWait} [limitWait] */
+  async acquire(wait = Infinity, limitWait = undefined) {
     const began = now();
     for (;;) {
-      const held = await this.ask(wait, began);
+      const held = await this.ask(wait, began, limitWait);
       if (held) return held;
     }
   }
 
-  /** Asks for a grant, and returns null if the member responds without one. */
-  async ask(wait = 0, began = now()) {
+  /**
+   * Asks for a grant, and returns null if the member responds without one.
+   * @param {number} wait @param {number} began @param {LimitWait} [limitWait]
+   */
+  async ask(wait = 0, began = now(), limitWait = undefined) {
     const { timeout } = this.transport.settings;
     const limit = began + Math.max(wait, timeout);
     let patience = PATIENCE;
     for (;;) {
       try {
-        const held = await this.#attempt(began + wait, limit, patience);
+        const held = await this.#attempt(began + wait, limit, patience, Boolean(limitWait));
         this.backoff.reset();
         return held;
       } catch (failure) {
@@ -110,10 +145,16 @@ export class Holder extends Scope {
 
         const outage = temporary.has(error) && this.transport.reached;
         const trouble = outage || ENDED.includes(error.code);
-        const left = (trouble ? limit : began + wait) - now();
-        if (!(trouble || TAKEN.includes(error.code)) || left <= 0) throw this.#explain(error);
+        const left = limitWait?.leftAfter(error) ?? (trouble ? limit : began + wait) - now();
+        if (!(trouble || TAKEN.includes(error.code)) || left <= 0) {
+          if (this.#lease) await leave();
+          throw this.#explain(error);
+        }
+
         patience = Math.min(1.5 * patience, Math.max(PATIENCE, timeout));
+        const paused = now();
         await this.backoff.wait(error, left);
+        if (limitWait && atLimit(error)) limitWait.spent += now() - paused;
 
         if (error.code === "rate_limited" && limit - now() < ROUND) {
           await leave();
@@ -138,11 +179,11 @@ export class Holder extends Scope {
 
   /**
    * @param {number} end of the wait @param {number} limit of the retries in an outage
-   * @param {number} patience
+   * @param {number} patience @param {boolean} optional as in a Request
    */
-  async #attempt(end, limit, patience) {
+  async #attempt(end, limit, patience, optional) {
     this.check();
-    const lease = this.#lease ?? (await this.#open(limit));
+    const lease = this.#lease ?? (await this.#open(limit, optional));
     this.check();
 
     let request = this.request;
@@ -169,12 +210,12 @@ export class Holder extends Scope {
     return null;
   }
 
-  /** @param {number} limit */
-  async #open(limit) {
+  /** @param {number} limit @param {boolean} optional */
+  async #open(limit, optional) {
     const { sessionTtl, timeout } = this.transport.settings;
     const end = () => Math.min(limit, now() + timeout);
     const lease = (this.#lease = new GrantLease(this.transport));
-    await lease.open(sessionTtl, end());
+    await lease.open(sessionTtl, end(), { optional });
     void lease.tend();
 
     // Otherwise we would wait for our own old grant.

@@ -4,6 +4,7 @@ import { now } from "./clock.js";
 import { confirm, unlock } from "./confirm.js";
 import { CoordError, GrantLostError, hasOwnCause, ours, temporary } from "./errors.js";
 import { fences } from "./grant.js";
+import { LimitWait } from "./holder.js";
 import { ENDED } from "./lease.js";
 import { decodeData, escapeName, url } from "./values.js";
 
@@ -26,19 +27,20 @@ export async function hold(holder, check, use, wait = Infinity, spares = undefin
   const inDemand = spares?.inDemand;
   spares?.lend(holder);
 
-  const held = await holder.acquire(wait);
+  const { settings } = holder.transport;
+  const endlessLock = spares && wait === Infinity;
+  const held = await holder.acquire(wait, endlessLock ? new LimitWait(settings) : undefined);
   const { grant } = held;
   held.fence = `${check.op === "term" ? "term:" : ""}${escapeName(check.dir)}=${grant.token}`;
   fences.set(grant, { held, requests: holder.requests });
 
-  const { timeout } = holder.transport.settings;
   let end = 0;
   try {
     const outcome = await holder.run(held, () => use(grant));
     if ("error" in outcome) throw outcome.error;
 
     // An operator may have ended the grant since the last renewal.
-    end = now() + timeout;
+    end = now() + settings.timeout;
     if (!(inDemand && holder.reusable)) await confirm(holder, held, check, end);
     else if (await unlock(holder, held, check, end)) spares.keep(holder);
     return outcome.value;

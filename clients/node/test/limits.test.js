@@ -5,6 +5,7 @@ import { SILENCE, fake, sleep, time } from "./fake.js";
 
 const RATE = { status: 429, code: "rate_limited", outcome: "refused" };
 const LIMIT = { ...RATE, limit: 1 };
+const HELD = { code: "lock_held", outcome: "refused" };
 const [OPEN, RELEASE] = ["POST /v1/leases", "DELETE /v1/leases/s-1"];
 const [LOCK, KEEP_ALIVE] = ["POST /v1/locks/a", "PUT /v1/leases/s-1/keepalive"];
 const nothing = () => {};
@@ -68,6 +69,36 @@ for (const [name, responses, keeps] of [
     equal(times(RELEASE).length, times(OPEN).length);
   });
 }
+
+for (const refused of [OPEN, LOCK]) {
+  test(`a lock gives up after its timeout if a limit refuses ${refused}`, async () => {
+    const { client, times } = fake((route) => (route === refused ? LIMIT : null));
+    await rejects(client.lock("a", nothing), { code: "rate_limited" });
+    equal(Math.round(times(refused).at(-1)), 10_000);
+    equal(times(RELEASE).length, refused === LOCK ? 1 : 0);
+  });
+}
+
+for (const [name, respond, options] of [
+  ["the rate", () => RATE],
+  ["a full cluster", () => ({ code: "no_space", outcome: "refused" })],
+  ["a limit within its wait", () => LIMIT, { waitMs: 60_000 }],
+  ["short times at a limit", () => (time % 10_000 < 6000 ? LIMIT : HELD)],
+  ["the leases that an outage has left", () => (time && time < 20_000 ? down() : LIMIT)],
+]) {
+  test(`a lock outlasts ${name}`, async () => {
+    const { client } = fake((route) => (route === LOCK && time < 40_000 ? respond() : null));
+    await client.lock("a", nothing, options);
+  });
+}
+
+test("a member that is down doesn't keep a refused lock waiting", async () => {
+  const { client } = fake((route, { host }) => {
+    if (route !== LOCK) return null;
+    return host === "one" ? down() : LIMIT;
+  });
+  await rejects(client.lock("a", nothing), { code: "rate_limited" });
+});
 
 test("a refused worker keeps its lease until the close", async () => {
   const { client, times } = fake((route) => (route.endsWith("receive") ? LIMIT : null));

@@ -193,7 +193,8 @@ class Client(Closing):
     ) -> AbstractContextManager[Grant]:
         """Holds a lock during a `with` block, which raises GrantLostError if the lock was lost.
 
-        After `wait` seconds without the lock, it raises lock_held. Locks aren't reentrant.
+        After `wait` seconds without the lock, it raises lock_held. Without `wait`, it raises
+        rate_limited if a limit of the account refuses it for the timeout. Locks aren't reentrant.
         `limit` makes it a semaphore, and `shared` admits other shared holders. With `at_least`,
         an exclusive lock stays taken for that many seconds, even if the block ends earlier.
         """

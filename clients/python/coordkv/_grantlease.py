@@ -39,7 +39,10 @@ class GrantLease(Lease):
     _waiting: tuple[int, float] | None = None  # the member that has the request, and since when
     _claimed_at: float | None = None  # when a request for an item was sent that has no response
 
-    def __init__(self, transport: Transport, parent: Scope, kind: type[Held], end: float) -> None:
+    def __init__(
+        self, transport: Transport, parent: Scope, kind: type[Held], end: float, optional: bool
+    ) -> None:
+        self._optional = optional
         self.renewals = Scope()
         self._asking = Scope() if kind is Item else self.renewals
         self._answered = threading.Event() if kind is Item else None

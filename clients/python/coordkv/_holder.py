@@ -26,6 +26,31 @@ class NotDue(Exception):
     """The job of `once` runs elsewhere, or has run in this period."""
 
 
+class LimitWait:
+    """How long a lock without a `wait` is retried at a limit of its account.
+
+    Its caller may hold what keeps the account there, and would then wait for ever. Only the pauses
+    after refusals count, because an attempt may have spent its time in line or in an outage.
+    """
+
+    def __init__(self, transport: Transport) -> None:
+        self._transport = transport
+        self._allowed = transport.timeout
+        self.spent = 0.0
+
+    def end_after(self, error: CoordError) -> float:
+        """Takes note of a failed attempt, and returns when to give up."""
+        if error._at_limit:
+            return time.monotonic() + self._allowed - self.spent
+
+        if error.code == "lock_held":  # it has been in line
+            self._allowed, self.spent = self._transport.timeout, 0.0
+        elif error.code not in (*TAKEN, "rate_limited"):
+            # The leases that an outage has left behind fill the account until they expire.
+            self._allowed = self._transport.timeout + self._transport.session_ttl
+        return math.inf
+
+
 class Holder(Scope, Generic[H]):
     """Acquires one thing, as often as needed. If in doubt, it takes a new lease.
 
@@ -73,7 +98,7 @@ class Holder(Scope, Generic[H]):
         self.lease.leave()
         return self.lease
 
-    def acquire(self, wait: float = math.inf) -> H:
+    def acquire(self, wait: float = math.inf, at_limit: LimitWait | None = None) -> H:
         """The caller must release, even after an error."""
         began = time.monotonic()
         end = began + max(wait, self.transport.timeout)
@@ -81,7 +106,7 @@ class Holder(Scope, Generic[H]):
         while True:
             self.check()
             try:
-                if held := self._attempt(began + wait, end, patience):
+                if held := self._attempt(began + wait, end, patience, bool(at_limit)):
                     return held
                 backoff.reset()
                 continue
@@ -95,18 +120,23 @@ class Holder(Scope, Generic[H]):
                 error = unreachable("the member doesn't respond")
             trouble = (error._temporary and self.transport.reached) or error.code in ENDED
             limit = end if trouble else began + wait
+            if at_limit:
+                limit = min(limit, at_limit.end_after(error))
             if not (trouble or error.code in TAKEN) or time.monotonic() >= limit:
                 raise self._explain(error)
 
             patience = min(1.5 * patience, max(PATIENCE, self.transport.timeout))
+            paused = time.monotonic()
             backoff.wait(error, limit)
+            if at_limit and error._at_limit:
+                at_limit.spent += time.monotonic() - paused
             if time.monotonic() >= end:
                 raise self._explain(error)
 
-    def _attempt(self, wait_until: float, end: float, patience: float) -> H | None:
+    def _attempt(self, wait_until: float, end: float, patience: float, optional: bool) -> H | None:
         if not self._leased:
             calls_end = min(end, time.monotonic() + self.transport.timeout)
-            self.lease = GrantLease(self.transport, self, self._kind, calls_end)
+            self.lease = GrantLease(self.transport, self, self._kind, calls_end, optional)
             self._leased = True
             for lease in self._earlier:  # or our own old grant would be in the way
                 if time.monotonic() < calls_end:

@@ -17,7 +17,7 @@ from ._confirm import confirm, unlock
 from ._errors import CoordError, GrantLostError, from_signal_handler, log
 from ._grant import Grant, Held, Item, Run
 from ._grantlease import GrantLease, H
-from ._holder import Holder, NotDue
+from ._holder import Holder, LimitWait, NotDue
 from ._lease import ENDED
 from ._scope import Backoff, Closing, end_if_interrupted
 from ._spares import SpareLeases
@@ -87,7 +87,8 @@ def hold(
         if spares:
             spares.lend(holder)
 
-        grant = holder.acquire(wait)
+        endless_lock = spares and wait == math.inf
+        grant = holder.acquire(wait, LimitWait(holder.transport) if endless_lock else None)
         grant._fence = f"{'' if spares else 'term:'}{escape_name(name)}={grant.token}"
         try:
             yield grant

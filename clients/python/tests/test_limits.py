@@ -86,6 +86,39 @@ class LimitsTest(FakeCluster):
         self.failures["/v1/leases/1"] = iter([coordkv.CoordError("session_expired", "")])
         self.assertEqual(self.leases_for_a_lock(), 2)
 
+    def pauses_of_lock(self, target, errors, **options):
+        """Returns the code of the lock's error, if any, and its pauses, each of one second."""
+        pause = self.patch(mock.patch("coordkv._scope.Backoff.wait"))
+        self.failures = {target: iter(errors)}
+        with mock.patch("time.monotonic", lambda: pause.call_count):
+            try:
+                with self.client.lock("l", **options):
+                    return None, pause.call_count
+            except coordkv.CoordError as error:
+                return error.code, pause.call_count
+
+    def test_lock_gives_up_after_its_timeout_at_a_limit(self):
+        for target in ("/v1/leases", "/v1/locks"):
+            errors = [self.refusal(limit=1)] * 11
+            self.assertEqual(self.pauses_of_lock(target, errors), ("rate_limited", 10))
+            self.assertFalse(self.leases)
+
+    def test_lock_outlasts_other_refusals_and_short_times_at_a_limit(self):
+        limit, held = self.refusal(limit=1), coordkv.CoordError("lock_held", "")
+        for errors in [
+            [self.refusal()] * 20,
+            [coordkv.CoordError("no_space", "")] * 20,
+            [*[limit] * 9, held, *[limit] * 9],
+            [limit, *[unreachable("down")] * 20, *[limit] * 20],
+        ]:
+            self.assertEqual(self.pauses_of_lock("/v1/locks", errors), (None, len(errors)))
+        self.assertEqual(self.pauses_of_lock("/v1/locks", [limit] * 20, wait=30), (None, 20))
+
+    def test_member_that_is_down_does_not_keep_a_refused_lock_waiting(self):
+        self.client._where()[0].session_ttl = 5
+        errors = itertools.cycle([self.refusal(limit=1), unreachable("down")])
+        self.assertEqual(self.pauses_of_lock("/v1/locks", errors), ("rate_limited", 30))
+
     def test_refused_waiter_closes_its_lease_when_it_gives_up(self):
         self.failures["/v1/locks"] = itertools.repeat(self.refusal(limit=1))
         with mock.patch("time.monotonic", lambda: len(self.requests("/v1/locks"))):
