@@ -123,6 +123,7 @@ func TestLanguagesCalls(t *testing.T) {
 		{"forked-config", "python asyncio", libraryForkedConfig},
 		{"forked-job", "python", libraryForkedJob},
 		{"exit", "python asyncio", libraryExit},
+		{"exit-after-write", "", libraryExitAfterWrite},
 		{"blocked-loop", "node", libraryBlockedLoop},
 		{"failing-warning", "node", libraryFailingWarning},
 		{"abort", "node asyncio", libraryAbort},

@@ -64,3 +64,22 @@ func (s *stage) expectLimit(r reply, flag string) {
 		s.t.Errorf("%v; want an error that names %s", r, flag)
 	}
 }
+
+// libraryExitAfterWrite ends a program that hasn't closed its client. The lease of its keys would
+// outlast the test.
+func libraryExitAfterWrite(s *stage) {
+	s.repeat("an exit closes the lease of the writes within its limit", func(s *stage) bool {
+		c := s.client(nil)
+		c.do("set", s.dir, "x")
+		hasLease := func() bool {
+			leases := fmt.Sprint(s.operate("GET", "/v1/sessions", ""))
+			return strings.Contains(leases, "name:"+c.driver.processName()+" ")
+		}
+		if !hasLease() {
+			s.t.Fatal("a write has opened no lease; want one for its key")
+		}
+
+		c.driver.expectExit()
+		return !hasLease()
+	})
+}

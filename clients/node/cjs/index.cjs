@@ -499,84 +499,6 @@ var Backoff = class {
   }
 };
 
-// src/lease.js
-var ENDED = ["session_expired", "no_session", "not_holder"];
-var PROCESS_NAME = `${(0, import_node_os.hostname)()}:${process.pid}`;
-var Lease = class extends Scope {
-  static {
-    __name(this, "Lease");
-  }
-  path = "";
-  ttl = 0;
-  /** @type {Record<string, string>} */
-  headers = {};
-  exists = false;
-  // it was opened, and no member has confirmed its end
-  users = 0;
-  // writes that rely on the lease
-  #inUse = new Scope();
-  #deadline = 0;
-  /** @type {Promise<void> | undefined} */
-  #closed;
-  /** @param {import("./transport.js").Transport} transport @param {Scope} [parent] */
-  constructor(transport, parent) {
-    super(parent);
-    this.transport = transport;
-  }
-  /**
-   * This needs no key: a lease whose response is lost stays empty, and expires.
-   * @param {number} ttl @param {number} [end]
-   */
-  async open(ttl, end, { optional = false } = {}) {
-    const body = toJson({ ttl: `${Math.ceil(ttl)}ms`, name: PROCESS_NAME });
-    const request = { method: "POST", target: "/v1/leases", body, optional };
-    const it = await this.transport.call(this, request, end);
-    this.exists = true;
-    this.path = `/v1/leases/${it.id}`;
-    this.headers = { "coord-session": it.id, "coord-session-secret": it.secret };
-    this.ttl = milliseconds(it.ttl);
-  }
-  leave() {
-    if (this.users) this.users--;
-    if (!this.users && this.cancelled) this.#inUse.cancel();
-  }
-  /** Returns when closing gives up: one timeout after the first call, or its shorter `limit`. */
-  deadline(limit = Infinity) {
-    return this.#deadline ||= now() + Math.min(limit, this.transport.settings.timeout);
-  }
-  close() {
-    this.cancel();
-    this.#closed ??= this.#close();
-    return this.#closed;
-  }
-  async #close() {
-    const end = this.deadline();
-    if (this.users) await this.#inUse.sleep(end - now());
-    if (this.exists) await this.release(end);
-    await super.close();
-  }
-  /** @param {number} end */
-  async release(end) {
-    try {
-      await this.delete(end).catch(ignoring(...ENDED));
-      this.exists = false;
-    } catch (error) {
-      this.transport.settings.warn(`a lease is left to expire: ${ours(error).message}`);
-    }
-  }
-  /** @param {number} end */
-  async delete(end) {
-    await this.call("DELETE", this.path, end);
-  }
-  /**
-   * Makes a call in the lease's session, also after the lease is cancelled.
-   * @param {string} method @param {string} target @param {number} end @param {Buffer} [body]
-   */
-  call(method, target, end, body) {
-    return this.transport.call(new Scope(), { method, target, body, headers: this.headers }, end);
-  }
-};
-
 // src/pool.js
 var import_node_http = __toESM(require("node:http"), 1);
 var import_node_https = __toESM(require("node:https"), 1);
@@ -1111,6 +1033,85 @@ var Transport = class {
   async close() {
     await this.root.close();
     for (const pool of this.#pools) pool.close();
+  }
+};
+
+// src/lease.js
+var ENDED = ["session_expired", "no_session", "not_holder"];
+var PROCESS_NAME = `${(0, import_node_os.hostname)()}:${process.pid}`;
+var RELEASE_LIMIT = PATIENCE + 1e3;
+var Lease = class extends Scope {
+  static {
+    __name(this, "Lease");
+  }
+  path = "";
+  ttl = 0;
+  /** @type {Record<string, string>} */
+  headers = {};
+  exists = false;
+  // it was opened, and no member has confirmed its end
+  users = 0;
+  // writes that rely on the lease
+  #inUse = new Scope();
+  #deadline = 0;
+  /** @type {Promise<void> | undefined} */
+  #closed;
+  /** @param {import("./transport.js").Transport} transport @param {Scope} [parent] */
+  constructor(transport, parent) {
+    super(parent);
+    this.transport = transport;
+  }
+  /**
+   * This needs no key: a lease whose response is lost stays empty, and expires.
+   * @param {number} ttl @param {number} [end]
+   */
+  async open(ttl, end, { optional = false } = {}) {
+    const body = toJson({ ttl: `${Math.ceil(ttl)}ms`, name: PROCESS_NAME });
+    const request = { method: "POST", target: "/v1/leases", body, optional };
+    const it = await this.transport.call(this, request, end);
+    this.exists = true;
+    this.path = `/v1/leases/${it.id}`;
+    this.headers = { "coord-session": it.id, "coord-session-secret": it.secret };
+    this.ttl = milliseconds(it.ttl);
+  }
+  leave() {
+    if (this.users) this.users--;
+    if (!this.users && this.cancelled) this.#inUse.cancel();
+  }
+  /** Returns when closing gives up: one timeout after the first call, or its shorter `limit`. */
+  deadline(limit = Infinity) {
+    return this.#deadline ||= now() + Math.min(limit, this.transport.settings.timeout);
+  }
+  close() {
+    this.cancel();
+    this.#closed ??= this.#close();
+    return this.#closed;
+  }
+  async #close() {
+    const end = this.deadline();
+    if (this.users) await this.#inUse.sleep(end - now());
+    if (this.exists) await this.release(end);
+    await super.close();
+  }
+  /** @param {number} end */
+  async release(end) {
+    try {
+      await this.delete(end).catch(ignoring(...ENDED));
+      this.exists = false;
+    } catch (error) {
+      this.transport.settings.warn(`a lease is left to expire: ${ours(error).message}`);
+    }
+  }
+  /** @param {number} end */
+  async delete(end) {
+    await this.call("DELETE", this.path, end);
+  }
+  /**
+   * Makes a call in the lease's session, also after the lease is cancelled.
+   * @param {string} method @param {string} target @param {number} end @param {Buffer} [body]
+   */
+  call(method, target, end, body) {
+    return this.transport.call(new Scope(), { method, target, body, headers: this.headers }, end);
   }
 };
 
@@ -1955,7 +1956,6 @@ __name(endpoint, "endpoint");
 
 // src/spares.js
 var SOON = 250;
-var RELEASE_LIMIT = PATIENCE + 1e3;
 var SpareLeases = class extends Scope {
   static {
     __name(this, "SpareLeases");
@@ -2104,6 +2104,23 @@ var LEASE_MS = 6e4;
 var LEASE_KEYS = 1e4;
 var LEASE_VERSION = 8;
 var DATA_ROUTE = /^\/v1\/(nodes|txn|counters|config|queues\/[^/?]+\/(items|failed))\b/;
+var openLeases = /* @__PURE__ */ new Set();
+function closeOpenLeases() {
+  for (const lease of openLeases) {
+    lease.deadline(RELEASE_LIMIT);
+    void lease.close();
+  }
+}
+__name(closeOpenLeases, "closeOpenLeases");
+function closeBeforeExit(lease) {
+  if (!openLeases.size) process.on("beforeExit", closeOpenLeases);
+  openLeases.add(lease);
+  lease.onCancel.add(() => {
+    openLeases.delete(lease);
+    if (!openLeases.size) process.off("beforeExit", closeOpenLeases);
+  });
+}
+__name(closeBeforeExit, "closeBeforeExit");
 var Writer = class {
   static {
     __name(this, "Writer");
@@ -2172,6 +2189,7 @@ var Writer = class {
     }
     const timer = setTimeout(() => lease.close(), Math.min(LEASE_MS, lease.ttl / 2)).unref();
     lease.onCancel.add(() => clearTimeout(timer));
+    if (!lease.cancelled) closeBeforeExit(lease);
     this.#lease = lease;
     this.#keys = 0;
   }

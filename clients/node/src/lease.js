@@ -3,10 +3,14 @@ import { hostname } from "node:os";
 import { now } from "./clock.js";
 import { ignoring, ours } from "./errors.js";
 import { Scope } from "./scope.js";
+import { PATIENCE } from "./transport.js";
 import { milliseconds, toJson } from "./values.js";
 
 export const ENDED = ["session_expired", "no_session", "not_holder"];
 export const PROCESS_NAME = `${hostname()}:${process.pid}`;
+
+// An empty lease gets past one silent member, but isn't worth a longer delay of an exit or a close.
+export const RELEASE_LIMIT = PATIENCE + 1000;
 
 export class Lease extends Scope {
   path = "";

@@ -1,16 +1,13 @@
 // Leases that pass from one lock to the next, which saves two of a lock's four writes.
 import { clearTimeout, now, setTimeout } from "./clock.js";
+import { RELEASE_LIMIT } from "./lease.js";
 import { Scope } from "./scope.js";
-import { PATIENCE } from "./transport.js";
 
 /** @import { GrantLease } from "./grantlease.js" */
 /** @import { Holder } from "./holder.js" */
 
 // From the end of one lock to the start of the next. A spare lease delays an exit by that much.
 const SOON = 250;
-
-// An empty lease gets past one silent member, but isn't worth a longer delay of an exit or a close.
-const RELEASE_LIMIT = PATIENCE + 1000;
 
 /** The empty leases of a client. A lease has one holder, or is here. */
 export class SpareLeases extends Scope {

@@ -5,7 +5,7 @@
 import { randomUUID } from "node:crypto";
 import { clearTimeout, now, setTimeout } from "./clock.js";
 import { atLimit, ours } from "./errors.js";
-import { Lease } from "./lease.js";
+import { Lease, RELEASE_LIMIT } from "./lease.js";
 import { Scope } from "./scope.js";
 import { merged } from "./values.js";
 
@@ -17,6 +17,31 @@ const LEASE_VERSION = 8; // before this state version, keys outlive their lease 
 
 /** The routes that take a key, and mean the same in any session. */
 export const DATA_ROUTE = /^\/v1\/(nodes|txn|counters|config|queues\/[^/?]+\/(items|failed))\b/;
+
+/** The clients share one listener, because Node warns of a leak at eleven. @type {Set<Lease>} */
+const openLeases = new Set();
+
+function closeOpenLeases() {
+  for (const lease of openLeases) {
+    lease.deadline(RELEASE_LIMIT);
+    void lease.close();
+  }
+}
+
+/**
+ * Closes the lease when the program has nothing left to do. A timer for idle leases would delay
+ * each exit, and cost a program that writes seldom two more writes each time.
+ * @param {Lease} lease
+ */
+function closeBeforeExit(lease) {
+  if (!openLeases.size) process.on("beforeExit", closeOpenLeases);
+  openLeases.add(lease);
+
+  lease.onCancel.add(() => {
+    openLeases.delete(lease);
+    if (!openLeases.size) process.off("beforeExit", closeOpenLeases);
+  });
+}
 
 export class Writer {
   #lasting = new Scope(); // never cancelled: a close would make the outcome of a write unknown
@@ -92,6 +117,7 @@ export class Writer {
     }
     const timer = setTimeout(() => lease.close(), Math.min(LEASE_MS, lease.ttl / 2)).unref();
     lease.onCancel.add(() => clearTimeout(timer));
+    if (!lease.cancelled) closeBeforeExit(lease);
     this.#lease = lease;
     this.#keys = 0;
   }

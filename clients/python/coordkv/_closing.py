@@ -11,7 +11,9 @@ import weakref
 from ._errors import CoordError, log
 from ._grantlease import GrantLease
 from ._holder import Holder
+from ._scope import Scope
 from ._transport import Transport
+from ._writer import KeyLease
 
 EXIT_TIMEOUT = 2.0  # seconds for the releases, so that an outage hardly delays a script
 
@@ -60,12 +62,12 @@ def _await_blocks(transport: Transport, began: float) -> None:
 
 
 def _release_at_exit() -> None:
-    """Ends only grants and spare leases. A close would delay every script in an outage."""
+    """Ends only grants and leases. A close would delay every script in an outage."""
     own = [each for each in list(transports) if not each.root.inherited()]
     _hide_stops_of_threads()
     began = time.monotonic()
 
-    ending = []
+    ending: list[Scope] = []
     for transport in own:
         with transport.root.mutex:
             for scope in [*transport.root.below(Holder), *transport.root.below(GrantLease)]:
@@ -74,6 +76,14 @@ def _release_at_exit() -> None:
 
     for transport in own:
         _await_blocks(transport, began)
+
+    # Last, because a block may write while it stops.
+    for transport in own:
+        with transport.root.mutex:
+            transport.exiting = True
+            for lease in transport.root.below(KeyLease):
+                lease.cancel()
+                ending.append(lease)
 
     end = time.monotonic() + EXIT_TIMEOUT
     for scope in ending:

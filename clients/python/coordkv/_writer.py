@@ -94,7 +94,7 @@ class Writer:
     def _enter(self, caller: Scope, end: float) -> KeyLease | None:
         with self._mutex:
             while not (self._lease and self._lease.enter()):
-                if time.monotonic() < self._no_lease_until:
+                if self._transport.exiting or time.monotonic() < self._no_lease_until:
                     return None
                 if time.monotonic() >= end:
                     raise unreachable("not sent, because earlier calls got no response")

@@ -146,6 +146,18 @@ class SparesTest(FakeCluster):
                 _closing._release_at_exit()
         self.assertEqual(self.leases, set())
 
+    def test_exit_closes_the_lease_of_writes_and_later_writes_open_none(self):
+        self.client.set("/a", "")
+        with mock.patch.object(_closing, "EXIT_TIMEOUT", math.inf):
+            with mock.patch.object(threading, "excepthook"):
+                with mock.patch("os.getpid", return_value=-1):
+                    _closing._release_at_exit()
+                self.assertEqual(len(self.leases), 1)  # a forked child leaves it alone
+                _closing._release_at_exit()
+
+        self.client.set("/a", "")
+        self.assertEqual(self.leases, set())
+
     def test_outage_ends_the_close_of_a_spare_lease_early(self):
         self.cycle()
         self.failures["/v1/leases"] = itertools.repeat(unreachable("down"))
