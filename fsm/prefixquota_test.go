@@ -147,7 +147,7 @@ func TestSettingPrefixQuota(t *testing.T) {
 		as := func(who []op.Identity, o op.Op) op.Code {
 			return codeOfResult(c.m.Apply(&op.Batch{Requests: []*op.Request{{Auth: who, Op: o}}}).Results[0])
 		}
-		c.do(&op.SetRule{Path: op.Root, ACL: []op.ACL{{Scheme: "x509", ID: "CN=ops", Perms: op.AllPerm}}})
+		as([]op.Identity{op.Super}, &op.SetRule{Path: op.Root, ACL: []op.ACL{{Scheme: "x509", ID: "CN=ops", Perms: op.AllPerm}}})
 		as(ops, &op.SetRule{Path: rulekey.OfPrefix("/queues/shop-"), ACL: []op.ACL{{Scheme: "x509", ID: "CN=shop", Perms: op.AllPerm}}})
 
 		if got := as(test.who, test.set); got != test.want {

@@ -12,6 +12,7 @@ import (
 	"github.com/coord-kv/coord/coord/config"
 	"github.com/coord-kv/coord/coord/lock"
 	"github.com/coord-kv/coord/coord/queue"
+	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -50,8 +51,10 @@ func fullLimits() []limit {
 			name: "max-data", options: []string{"--max-data=1MiB"}, fillers: append(inTree[:len(inTree):len(inTree)], leases, responses),
 			itemBytes: 3000, code: op.NoSpace, named: "max-data", impose: nothing, lift: (*cell).emptyTree,
 		},
-		quota("queue-nodes", "/queues/jobs", false, inQueue),
-		quota("queue-bytes", "/queues/jobs", true, inQueue),
+		quota("queue-nodes", "/queues/shop-jobs", false, inQueue),
+		quota("queue-bytes", "/queues/shop-jobs", true, inQueue),
+		quota("prefix-nodes", "/queues/shop-", false, inQueue),
+		quota("prefix-bytes", "/queues/shop-", true, inQueue),
 		quota("root-nodes", "/", false, inTree),
 		quota("root-bytes", "/", true, inTree),
 		{
@@ -79,13 +82,18 @@ func fullLimits() []limit {
 // quota is a little below what the filler has stored when it is imposed, as if an operator had stopped a runaway client.
 func quota(name, path string, bytes bool, fillers []filler) limit {
 	route := "/v1/nodes" + path + "?quota"
+	measure := route
+	if rulekey.ValidPrefix(path) {
+		route, measure = "/v1/prefix-quotas"+path, "/v1/nodes/queues/shop-jobs?quota"
+	}
+
 	impose := func(c *cell) {
 		var used struct{ Nodes, Bytes int64 }
 		for used.Nodes < 400 || used.Bytes < 100_000 {
 			for range 10 {
 				c.must("write", c.step())
 			}
-			c.must("read the size of a subtree", c.call(c.Context(), &used, "GET", route, ""))
+			c.must("read the size of a subtree", c.call(c.Context(), &used, "GET", measure, ""))
 		}
 		body := fmt.Sprintf(`{"hard_count":%d}`, used.Nodes*4/5)
 		if bytes {
@@ -144,7 +152,7 @@ func useUpInodes(usedUp bool) func(*cell) {
 
 // emptyTree ends the warning about memory if the remedy hasn't.
 func (c *cell) emptyTree() {
-	for _, path := range []string{"/junk", "/queues/jobs"} {
+	for _, path := range []string{"/junk", "/queues/shop-jobs"} {
 		c.members[0].Request("DELETE", "/v1/nodes"+path+"?recursive", "")
 	}
 }
@@ -182,26 +190,26 @@ var largeValues = filler{
 
 // queueItems needs no remedy but the worker that each cell starts.
 var queueItems = filler{
-	name: "items", named: "queue jobs: start its workers", remedy: func(context.Context, *cell) error { return nil },
+	name: "items", named: "queue shop-jobs: start its workers", remedy: func(context.Context, *cell) error { return nil },
 	step: func(ctx context.Context, c *cell) error {
-		return c.createMany(ctx, "/queues/jobs/items/99-", 5, c.limit.itemBytes)
+		return c.createMany(ctx, "/queues/shop-jobs/items/99-", 5, c.limit.itemBytes)
 	},
 }
 
 // failedItems writes what a worker leaves of an item whose jobs have failed. Real workers couldn't keep the backlog apart.
 var failedItems = filler{
-	name: "failed", named: "coord queues drop jobs --all",
+	name: "failed", named: "coord queues drop shop-jobs --all",
 	step: func(ctx context.Context, c *cell) error {
 		txn := c.producer.Txn()
 		for i := range 5 {
-			item := fmt.Sprintf("/queues/jobs/failed/%02d-%010d", i, c.steps)
+			item := fmt.Sprintf("/queues/shop-jobs/failed/%02d-%010d", i, c.steps)
 			txn.Create(item, make([]byte, 5000), coord.Parents()).Create(item+"/about", []byte(`{"attempts":2}`))
 		}
 		_, err := txn.Commit(ctx)
 		return err
 	},
 	remedy: func(ctx context.Context, c *cell) error {
-		q := queue.New(c.operator, "jobs")
+		q := queue.New(c.operator, "shop-jobs")
 		for item, err := range q.Failed(ctx) {
 			if err == nil {
 				err = q.Drop(ctx, item.ID)

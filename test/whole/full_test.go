@@ -100,6 +100,8 @@ var sample = []string{
 	"max-data/sessions/http/new-leader",
 	"queue-nodes/items/http/new-leader",
 	"queue-bytes/failed/go/new-leader",
+	"prefix-nodes/failed/zookeeper/restart",
+	"prefix-bytes/items/go/new-leader",
 	"root-nodes/nodes/zookeeper/restart",
 	"root-bytes/values/go/new-leader",
 	"disk/values/http/restart",
@@ -264,7 +266,7 @@ func (c *cell) operate(ctx context.Context) error {
 	return errors.Join(
 		labelled("sign in", c.signIn(ctx)),
 		labelled("shorten a value", err),
-		labelled("raise the limits of a queue", queue.New(c.operator, "jobs").Configure(ctx, limits)),
+		labelled("raise the limits of a queue", queue.New(c.operator, "shop-jobs").Configure(ctx, limits)),
 		c.call(ctx, nil, "PUT", "/v1/cluster/limits", `{"session_max":"2h"}`),
 		c.call(ctx, nil, "PUT", "/v1/nodes/notes?quota", `{"hard_count":5}`),
 		labelled("take a backup", noBackup),
@@ -303,7 +305,7 @@ func labelled(what string, err error) error {
 	return nil
 }
 
-// jobLimits are those of the queue "jobs", which has a backlog in every cell.
+// jobLimits are those of the queue "shop-jobs", which has a backlog in every cell.
 var jobLimits = queue.Limits{Items: 99_999, Attempts: 2, RetryDelay: 100 * time.Millisecond}
 
 // poison is the data of an item whose jobs fail.
@@ -311,7 +313,7 @@ const poison = "poison"
 
 func (c *cell) prepareBacklog() {
 	ctx := c.Context()
-	q := queue.New(c.operator, "jobs")
+	q := queue.New(c.operator, "shop-jobs")
 	c.must("create a queue", q.Configure(ctx, jobLimits))
 	for _, data := range []string{poison, "a", "b", "c"} {
 		_, err := q.Push(ctx, []byte(data))

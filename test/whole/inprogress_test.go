@@ -31,7 +31,7 @@ import (
 type port struct {
 	name       string
 	activities []activity
-	work       func(context.Context, *cell) error // starts a worker, and returns when the queue "jobs" is empty
+	work       func(context.Context, *cell) error // starts a worker, and returns when the queue "shop-jobs" is empty
 }
 
 // activity begins in a healthy cluster, and returns what finishes it.
@@ -69,7 +69,7 @@ var ports = []port{
 		{"a lock passes on", zooKeeperLock},
 		{"kazoo's queue is worked off", zooKeeperQueue("/kazoo", "entries", "entry-100-", "taken")},
 		{"Curator's queue is worked off", zooKeeperQueue("/curator", "queue", "queue-", "locks")},
-	}, func(ctx context.Context, c *cell) error { return c.consume(ctx, "/queues/jobs", "items", "claims") }},
+	}, func(ctx context.Context, c *cell) error { return c.consume(ctx, "/queues/shop-jobs", "items", "claims") }},
 }
 
 // inBackground starts a step that waits. The result returns its error.
@@ -193,7 +193,7 @@ func goWorker(ctx context.Context, c *cell) error {
 	var last error
 	k := c.goClient().Keeper(func(gap error) { last = gap })
 	stop := c.background(func(ctx context.Context) {
-		err := queue.Keep(ctx, k, "jobs", func(_ context.Context, item *queue.Item) error {
+		err := queue.Keep(ctx, k, "shop-jobs", func(_ context.Context, item *queue.Item) error {
 			if string(item.Data) == poison {
 				return errors.New("the job fails")
 			}
@@ -204,7 +204,7 @@ func goWorker(ctx context.Context, c *cell) error {
 		}
 	})
 	emptied := soon(ctx, func() bool {
-		info, err := queue.New(c.operator, "jobs").Info(ctx)
+		info, err := queue.New(c.operator, "shop-jobs").Info(ctx)
 		return err == nil && info.Len == 0
 	})
 	stop()
@@ -310,7 +310,7 @@ func httpMembers(c *cell) step {
 func httpWorker(ctx context.Context, c *cell) error {
 	for {
 		var item struct{ ID, Token, Data, Ack string }
-		if err := c.call(ctx, &item, "POST", "/v1/queues/jobs/receive?wait=1s", ""); err != nil || item.Ack == "" {
+		if err := c.call(ctx, &item, "POST", "/v1/queues/shop-jobs/receive?wait=1s", ""); err != nil || item.Ack == "" {
 			return err
 		}
 		end := c.request("DELETE", item.Ack)

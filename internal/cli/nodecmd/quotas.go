@@ -12,9 +12,10 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/internal/protocol/manual"
 	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/internal/protocol/rulekey"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/server/config"
 	"github.com/coord-kv/coord/op"
 )
@@ -110,12 +111,21 @@ func writeQuota(ctx context.Context, a *command.Invocation, u spec.QuotaUse) (an
 	return answer, err
 }
 
-// quotaFailed points to --prefix if a missing node looks like a prefix.
-func quotaFailed(err error, verb, path string, prefix bool) error {
-	if !prefix && rulekey.ValidPrefix(path) {
-		err = errcode.Explain(err, op.NoNode, "there is no such node; for all names that begin with %s, add --prefix", op.Base(path))
+func quotaFailed(a *command.Invocation, err error, verb, path string, prefix bool) error {
+	out, _ := errors.AsType[*command.Error](command.Failed(err, "%s the quota of %s", verb, quotaName(path, prefix)))
+	is := func(code op.Code) bool { return errors.Is(err, &op.Error{Code: code}) }
+
+	switch {
+	case !prefix && is(op.NoNode) && rulekey.ValidPrefix(path):
+		out.Why += "; for all names that begin with " + op.Base(path) + ", add --prefix"
+		out.Next, out.Again = a.Again("prefix"), true
+	case prefix && is(op.BadPath):
+		out.Next = "coord quotas set --help"
+	case prefix && is(op.Unsupported): // members of release 0.10 lack the route, and don't say why
+		out.Why = fmt.Sprintf("%s: the quota of a prefix needs members of release 0.11, and state version %d", op.Unsupported, stateversion.PrefixQuotas)
+		out.Next = manual.Ref("docs/upgrading.md")
 	}
-	return command.Failed(err, "%s the quota of %s", verb, quotaName(path, prefix))
+	return out
 }
 
 // changeQuota sets the limits that aren't negative, and keeps the others.
@@ -175,7 +185,7 @@ hyphen, and lies directly in the directory of a recipe. Only an administrator ca
 				return command.UsageError(a.Cmd, errors.New("no limit is given: use --soft-count, --hard-count, --soft-bytes or --hard-bytes"))
 			}
 			if err := changeQuota(ctx, a, args[0], prefix, given); err != nil {
-				return quotaFailed(err, "set", args[0], prefix)
+				return quotaFailed(a, err, "set", args[0], prefix)
 			}
 			return nil
 		}),
@@ -212,7 +222,7 @@ func removeQuota(g *command.Globals) *cobra.Command {
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			answer, err := writeQuota(ctx, a, spec.QuotaUse{Path: args[0], Prefix: prefix})
 			if err != nil {
-				return quotaFailed(err, "remove", args[0], prefix)
+				return quotaFailed(a, err, "remove", args[0], prefix)
 			}
 			a.Shown(answer.Body, quotaName(args[0], prefix)+" has no quota")
 			return nil

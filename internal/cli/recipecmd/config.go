@@ -22,6 +22,7 @@ import (
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/manual"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
+	"github.com/coord-kv/coord/op"
 )
 
 func newConfig(g *command.Globals) *cobra.Command {
@@ -249,7 +250,7 @@ func (o *committing) commit(
 		if out.Code == command.ExitConflict || out.Code == command.ExitNotFound {
 			out.Next = command.Proposal("config history", app)
 		}
-		if before == 0 { // there is no earlier version
+		if before == 0 && !isAny(err, op.QuotaExceeded) { // there is no earlier version
 			out.Next = "coord config ls"
 		}
 		return out
