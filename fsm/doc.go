@@ -44,6 +44,7 @@
 //	access       accounts and rules, which the files accounts and rules change
 //	acl          the table of ACLs
 //	limits       the limits of the cluster; quota has those of a subtree, and shares those of a client
+//	prefixquota  the quota of all recipes with a prefix
 //	purpose      whether a request is new work, which alone a limit refuses; accepted lists what recipes write for other work
 //	largest      what takes the room, for the text of a refusal
 //

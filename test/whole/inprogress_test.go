@@ -69,7 +69,9 @@ var ports = []port{
 		{"a lock passes on", zooKeeperLock},
 		{"kazoo's queue is worked off", zooKeeperQueue("/kazoo", "entries", "entry-100-", "taken")},
 		{"Curator's queue is worked off", zooKeeperQueue("/curator", "queue", "queue-", "locks")},
-	}, func(ctx context.Context, c *cell) error { return c.consume(ctx, "/queues/shop-jobs", "items", "claims") }},
+	}, func(ctx context.Context, c *cell) error {
+		return c.consume(ctx, "/queues/shop-jobs", "items", "claims")
+	}},
 }
 
 // inBackground starts a step that waits. The result returns its error.
