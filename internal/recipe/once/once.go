@@ -67,18 +67,18 @@ type Taken struct {
 	Last    *Record // the run that has finished in this period; nil if there is none
 }
 
-// Error returns the reason.
+// Error returns the reason, and when that run began.
 func (t *Taken) Error() string {
+	since := t.Since.Std().UTC().Format(time.RFC3339)
 	switch {
 	case t.Overdue:
-		since := t.Since.Std().UTC().Format(time.RFC3339)
 		return fmt.Sprintf("%s has been running it since %s, longer than its period", t.Owner, since)
 	case t.Running:
-		return "it is already run by " + t.Owner
+		return fmt.Sprintf("it is already run by %s; that run began at %s", t.Owner, since)
 	case t.Last != nil:
-		return fmt.Sprintf("it was run by %s in this period: %s", t.Last.Owner, t.Last.Status)
+		return fmt.Sprintf("it was run by %s in this period: %s; that run began at %s", t.Last.Owner, t.Last.Status, since)
 	}
-	return fmt.Sprintf("%s started it in this period and didn't finish", t.Owner)
+	return fmt.Sprintf("%s started it in this period and didn't finish; that run began at %s", t.Owner, since)
 }
 
 // Once is a job that runs once in a period.

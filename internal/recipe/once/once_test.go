@@ -114,11 +114,19 @@ func TestPeriods(t *testing.T) {
 		}
 	}
 	run := begin("<nil>")
-	begin("it is already run by ann")
+	state, err := o.State(ctx, op.ReadOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	begin("it is already run by ann; that run began at " + state.Run.Since.Std().UTC().Format(time.RFC3339))
 	end(run, "exit status 1", true)
 	run = begin("<nil>")
+	if state, err = o.State(ctx, op.ReadOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	w.Pass(10 * time.Second)
 	end(run, "ok", false)
-	begin("it was run by ann in this period: ok")
+	begin("it was run by ann in this period: ok; that run began at " + state.Run.Since.Std().UTC().Format(time.RFC3339))
 	if err := run.End(ctx, "ok", false); !errors.Is(err, &op.Error{Code: op.NotHolder}) {
 		t.Errorf("ended twice: %v", err)
 	}
