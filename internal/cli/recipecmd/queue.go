@@ -122,11 +122,8 @@ func printQueues(ctx context.Context, a *command.Invocation, p spec.Page) error 
 	})
 }
 
-// takenLong is the time after which an item may be hung. The console has the same.
-const takenLong = time.Hour
-
 func printItems(ctx context.Context, a *command.Invocation, name string, p spec.Page) error {
-	oldest, since := spec.QueueItem{}, time.Now().Add(-takenLong)
+	oldest, since := spec.QueueItem{}, time.Now().Add(-queue.TakenLong)
 	head := [][]string{{"ID", "PRIORITY", "PUSHED", "ATTEMPTS", "TAKEN BY", "TAKEN FOR", "DUE", "LAST FAILURE", "ITEM"}}
 	err := a.Listing("items", p, head, func(p spec.Page) ([]byte, string, [][]string, error) {
 		l, answer, err := command.Ask(ctx, a, spec.ListItems, &spec.PageNamed{Named: spec.Named{Name: name}, Page: p}, a.ReadHeader())

@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"regexp"
 	"strings"
 	"time"
 
@@ -42,6 +43,13 @@ type Record struct {
 	Ended  op.Time `json:"-"`
 }
 
+// failure matches what coord records for a failed program. Any other status is a user's text.
+var failure = regexp.MustCompile(`^(exit code -?[1-9]\d*|panic)$`)
+
+// IsFailure reports whether a record with these fields is that of a failed run. The field Failed
+// alone doesn't tell, because by default a failed program counts as the run of its period.
+func IsFailure(status string, failed bool) bool { return failed || failure.MatchString(status) }
+
 // Begun describes the start of a run.
 type Begun struct {
 	Owner   string
@@ -66,6 +74,9 @@ type Taken struct {
 	Since   op.Time // start of that run
 	Last    *Record // the run that has finished in this period; nil if there is none
 }
+
+// Unfinished reports whether the run of this period has ended without a record.
+func (t *Taken) Unfinished() bool { return !t.Running && t.Last == nil }
 
 // Error returns the reason, and when that run began.
 func (t *Taken) Error() string {
@@ -231,7 +242,7 @@ func (o *Once) Last(ctx context.Context) (*Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	return o.record(&op.Node{Data: res.Data, Stat: *res.Stat})
+	return recordOf(&op.Node{Path: o.at(LastNode), Data: res.Data, Stat: *res.Stat})
 }
 
 // seen has the nodes of a job. Those that don't exist are nil.
@@ -273,8 +284,19 @@ func (o *Once) look(ctx context.Context, ro op.ReadOptions) (s seen, err error) 
 	if err != nil {
 		return s, err
 	}
-	for i := range res.Nodes {
-		c := &child{&res.Nodes[i]}
+	return see(res.Nodes)
+}
+
+// StateOf returns the state of a job whose directory has these children, with their data and stats.
+// The error is bad_request if the record is damaged.
+func StateOf(children []op.Node) (State, error) {
+	s, err := see(children)
+	return s.state(), err
+}
+
+func see(children []op.Node) (s seen, err error) {
+	for i := range children {
+		c := &child{&children[i]}
 		switch path.Base(c.Path) {
 		case RunNode:
 			s.run = c
@@ -282,7 +304,7 @@ func (o *Once) look(ctx context.Context, ro op.ReadOptions) (s seen, err error) 
 			s.period = c
 		case LastNode:
 			s.last = c
-			if s.record, err = o.record(c.Node); err != nil {
+			if s.record, err = recordOf(c.Node); err != nil {
 				return s, err
 			}
 		}
@@ -290,10 +312,10 @@ func (o *Once) look(ctx context.Context, ro op.ReadOptions) (s seen, err error) 
 	return s, nil
 }
 
-func (o *Once) record(n *op.Node) (*Record, error) {
+func recordOf(n *op.Node) (*Record, error) {
 	r := &Record{Ended: n.Stat.Mtime}
 	if err := json.Unmarshal(n.Data, r); err != nil {
-		return nil, op.Errorf(op.BadRequest, "%s isn't the record of a run (its data is %.32q); delete it", o.at(LastNode), n.Data)
+		return nil, op.Errorf(op.BadRequest, "%s isn't the record of a run (its data is %.32q); delete it", n.Path, n.Data)
 	}
 	return r, nil
 }

@@ -153,7 +153,7 @@ func (q *Queue) addPushDelays(ctx context.Context, list []Item, pushed map[op.Zx
 // setClaim adds what the item's node among the claims says.
 func (x *Item) setClaim(n *op.Node) {
 	switch s := &n.Stat; {
-	case s.Kind != op.TTL:
+	case IsClaim(s):
 		x.Claim = s.Czxid
 		x.Session = s.EphemeralOwner
 		x.Claimed = s.Ctime

@@ -4,9 +4,17 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/coord-kv/coord/op"
 )
+
+// TakenLong is the time after which the job of a taken item may hang. The console's screen Queues
+// and the alert CoordQueueItemTakenLong have the same.
+const TakenLong = time.Hour
+
+// IsClaim reports whether a node among a queue's claims stands for a consumer, and not for a delay.
+func IsClaim(s *op.Stat) bool { return s.Kind != op.TTL }
 
 // Taken lists the ids and claims of the items that consumers have, the oldest claim first. Each
 // claim or retry delay takes one from left, and the list is incomplete if that becomes negative.
@@ -22,7 +30,7 @@ func (q *Queue) Taken(ctx context.Context, left *int, o op.ReadOptions) (list []
 		if *left < 0 {
 			break
 		}
-		if n.Stat.Kind != op.TTL {
+		if IsClaim(&n.Stat) {
 			x := Item{ID: op.Base(n.Path)}
 			x.setClaim(&n)
 			list = append(list, x)

@@ -32,8 +32,7 @@ const (
 	maxJobs    = maxChecked / 4  // a job has up to four nodes
 	longWait   = 5 * time.Minute // an HTTP waiter asks again after 10; as in ../ui/screens/locks.js
 	longHold   = time.Hour       // as there
-	longTaken  = time.Hour       // as in ../ui/screens/queues.js
-	oldBacklog = time.Hour       // as there, and in the alert CoordQueueBacklog
+	oldBacklog = time.Hour       // as in ../ui/screens/queues.js, and in the alert CoordQueueBacklog
 )
 
 // attention lists by screen what is wrong with applications, as far as the caller may read it.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -19,9 +18,6 @@ type job struct {
 	Concerns []concern `json:"concerns,omitempty"`
 }
 
-// failure matches what coord records for a failed program. Any other status is a user's text.
-var failure = regexp.MustCompile(`^(exit code -?[1-9]\d*|panic)$`)
-
 func readJob(ctx context.Context, x handler.Request, name string) (job, error) {
 	o, err := handler.ReadOnce(ctx, x, &spec.Named{Name: name})
 	if err != nil { // bad_request stands for a damaged record, which must not hide other jobs
@@ -34,7 +30,7 @@ func readJob(ctx context.Context, x handler.Request, name string) (job, error) {
 	} else if o.State == "unfinished" {
 		j.Concerns = []concern{{Name: name, Kind: "unfinished"}}
 	}
-	if r := o.Last; r != nil && (r.Failed || failure.MatchString(r.Status)) {
+	if r := o.Last; r != nil && once.IsFailure(r.Status, r.Failed) {
 		j.Concerns = append(j.Concerns, concern{Name: name, Kind: "failed_run", Since: r.Ended, Detail: r.Status})
 	}
 	return j, nil

@@ -43,7 +43,7 @@ func readQueue(ctx context.Context, x handler.Request, name string, left *int) (
 	i.Partial = *left < 0
 	for _, item := range i.taken {
 		i.ReceivedSince = cmp.Or(i.ReceivedSince, item.Claimed)
-		if older(x, item.Claimed, longTaken) {
+		if older(x, item.Claimed, queue.TakenLong) {
 			i.hung++
 		}
 	}
