@@ -286,7 +286,7 @@ var alertDrills = []struct {
 		last := d.backedUp(0)
 		d.pass(17, nil)
 		d.fires()
-		last.SetToCurrentTime()
+		last.Store(time.Now().Unix())
 		d.resolves(1)
 	}},
 }

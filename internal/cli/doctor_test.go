@@ -323,12 +323,12 @@ var doctorDrills = map[string]struct {
 		d.finds(0, "note [backup] n1 hasn't written its first backup yet")
 		time.Sleep(20 * time.Minute)
 		d.finds(2, "warning [backup] n1 has written no backup for 20 minutes")
-		last.SetToCurrentTime()
-		last.Sub(25 * 3600)
+		last.Store(time.Now().Unix())
+		last.Add(-25 * 3600)
 		d.findsNothing()
-		last.Sub(2 * 3600)
+		last.Add(-2 * 3600)
 		d.finds(2, "warning [backup] n1 has written no backup for 27 hours")
-		last.SetToCurrentTime()
+		last.Store(time.Now().Unix())
 	}},
 	"incomplete": {3, nil, func(d *drill) {
 		d.shows(d.shell("coord doctor -e n2:7070"),

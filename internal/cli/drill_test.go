@@ -17,8 +17,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/coord-kv/coord/api"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/base/certs"
@@ -286,11 +284,11 @@ func (d *drill) queue(lock string, clients int) {
 }
 
 // backedUp makes n1 report a backup schedule, whose last backup is at the Unix time in the result.
-func (d *drill) backedUp(at int64) prometheus.Gauge {
-	g := prometheus.NewGauge(prometheus.GaugeOpts{Name: "coord_backup_last_success_timestamp_seconds"})
-	g.Set(float64(at))
-	d.nodes[0].front.Metrics.Registry().MustRegister(g)
-	return g
+func (d *drill) backedUp(at int64) *atomic.Int64 {
+	last := new(atomic.Int64)
+	last.Store(at)
+	d.nodes[0].front.Metrics.ObserveBackups(last.Load)
+	return last
 }
 
 func littleMemory(_ *drill, n *drillNode) { n.cfg.Replica.MaxData = 1 << 20 }

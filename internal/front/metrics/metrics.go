@@ -77,6 +77,7 @@ type Metrics struct {
 	// For coord doctor.
 	hot, writers        frequent
 	allSyncs, slowSyncs atomic.Int64
+	newestBackup        atomic.Pointer[func() int64]
 }
 
 // Transport is the protocol of a request.
@@ -275,17 +276,6 @@ func (m *Metrics) SyncDone(d time.Duration) {
 
 // Syncs returns the number of syncs, and of those that took 100 ms or more.
 func (m *Metrics) Syncs() (all, slow int64) { return m.allSyncs.Load(), m.slowSyncs.Load() }
-
-// LastBackup returns the time of the last scheduled backup, or 0 before the first, and whether the member has a schedule.
-func (m *Metrics) LastBackup() (at op.Time, scheduled bool) {
-	families, _ := m.registry.Gather() // after an error, it still returns the other metrics
-	for _, f := range families {
-		if f.GetName() == "coord_backup_last_success_timestamp_seconds" {
-			return op.Time(f.GetMetric()[0].GetGauge().GetValue() * 1000), true
-		}
-	}
-	return 0, false
-}
 
 // ProposalDone counts a proposal by its outcome, and measures the time from its arrival until this member applied it.
 func (m *Metrics) ProposalDone(d time.Duration, outcome op.Outcome) {
