@@ -30,6 +30,7 @@ type collector struct {
 	failed  *prometheus.Desc
 	current *prometheus.Desc
 	recipes recipeMetrics
+	hung    *hungMetrics
 }
 
 type statusMetric struct {
@@ -56,6 +57,7 @@ func newCollector(m Member) *collector {
 		failed:  desc("invariant_violations_total", "Runtime self-checks that failed; must stay 0.", "check"),
 		current: desc("conditions", "Current conditions of this member: what is wrong or unfinished. Absent without any.", "condition", "severity"),
 		recipes: newRecipeMetrics(),
+		hung:    newHungMetrics(),
 	}
 	c.describeStatus()
 	c.describePeers()
@@ -142,6 +144,7 @@ func (c *collector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- c.failed
 	ch <- c.current
 	c.recipes.describe(ch)
+	c.hung.describe(ch)
 }
 
 // Collect reads the status and one view.
@@ -166,7 +169,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	for labels, n := range conditions {
 		ch <- prometheus.MustNewConstMetric(c.current, prometheus.GaugeValue, n, labels[:]...)
 	}
-	c.collectState(ch)
+	c.collectState(ch, st.Ready)
 }
 
 func (c *collector) collectPeer(ch chan<- prometheus.Metric, peer *op.MemberStatus) {
@@ -178,7 +181,7 @@ func (c *collector) collectPeer(ch chan<- prometheus.Metric, peer *op.MemberStat
 // collectTimeout limits the wait for a view. An eventual view is only late while the member is starting.
 const collectTimeout = time.Second
 
-func (c *collector) collectState(ch chan<- prometheus.Metric) {
+func (c *collector) collectState(ch chan<- prometheus.Metric, current bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), collectTimeout)
 	defer cancel()
 	v, _, err := c.member.View(ctx, op.ReadOptions{Level: op.Eventual})
@@ -198,6 +201,9 @@ func (c *collector) collectState(ch chan<- prometheus.Metric) {
 	gauge(c.open, n.Sessions, "session")
 	gauge(c.open, n.Leases, "lease")
 	c.recipes.collect(ch, countRecipes(v, time.Now()))
+	if current {
+		c.hung.collect(ch, v, time.Now())
+	}
 
 	use := v.RetryUse()
 	ch <- prometheus.MustNewConstMetric(c.retries, prometheus.GaugeValue, use.Keys.Ratio(), "principal_keys")
