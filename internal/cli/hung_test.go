@@ -73,11 +73,36 @@ JOB STATE RUN BY SINCE LAST RUN TOOK RESULT
 shop-backup running web-2 2000-…Z - - -
 shop-invoices done - - 2000-…Z …s exit code 1
 1 more not shown
+the last run of "shop-invoices" failed on web-1 at 2000-…Z: exit code 1
 the run of "shop-backup" has outlasted its period…: coord rm /once/shop-backup/run`)
 
 		d.must("coord rm /once/shop-backup/run")
 		d.expect(http.StatusConflict, "POST", "/v1/once/shop-backup/end", lease...)
 		d.shows(d.shell("coord once ls"), "shop-backup due")
+	})
+}
+
+// TestFailedRuns: the notes have the latest failure last, and leave standard output to the table.
+func TestFailedRuns(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		lease := d.asTeam(t)
+		for i, end := range []string{"shop-c/end?status=panic", "shop-b/end?status=exit+code+0", "shop-a/fail?status=no%0Adisk"} {
+			d.expect(http.StatusCreated, "POST", fmt.Sprintf("/v1/once/%s?every=1h&owner=web-%d", end[:6], i), lease...)
+			d.expect(http.StatusOK, "POST", "/v1/once/"+end, lease...)
+			time.Sleep(time.Second)
+		}
+		d.expect(http.StatusCreated, "POST", "/v1/once/shop-a?every=1h&owner=web-9", lease...)
+		d.expect(http.StatusCreated, "POST", "/v1/once/shop-d?every=1h", lease...)
+		d.must("coord rm /once/shop-d/run")
+
+		r := d.shell("coord once ls")
+		d.shows(r, `
+the last run of "shop-c" failed on web-0 at 2000-…Z: panic
+the last run of "shop-a" failed on web-2 at 2000-…Z: "no\ndisk"
+the run of "shop-d" in this period didn't finish`)
+		if strings.Contains(r.err, "shop-b") || strings.Contains(r.out, "failed") {
+			d.Errorf("coord once ls: got %s, want no note on shop-b, and none in the table", r.show())
+		}
 	})
 }
 
@@ -107,9 +132,11 @@ func TestHungItem(t *testing.T) {
 		var got spec.Received
 		d.check(json.Unmarshal(d.expect(http.StatusCreated, "POST", "/v1/queues/shop-mail/receive", lease...), &got))
 		d.lacks("coord queues show shop-mail", "queues fail")
+		d.lacks("coord queues ls", "has been taken")
 
 		time.Sleep(time.Hour + time.Minute)
 		d.shows(d.shell("coord queues ls"), "TAKEN FOR WAITING SINCE\nshop-mail 2 1 1h1m0s 2000-01-01T00:00:")
+		d.shows(d.shell("coord queues ls"), `an item of "shop-mail" has been taken for 1h1m0s; see: coord queues show shop-mail`)
 		d.shows(d.shell("coord queues ls -o json"), `"details":[{"queue":"shop-mail","length":2…"oldest":"2000-…"queues":["shop-mail"]`)
 		fail := fmt.Sprintf("coord queues fail --token %d shop-mail %s", got.Token, got.ID)
 		d.shows(d.shell("coord queues show shop-mail"), `

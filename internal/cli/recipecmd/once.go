@@ -39,9 +39,11 @@ A failed run counts as the run of this period. With --retry it doesn't, and the 
 If the machine that runs the program dies or is cut off, the next coord once runs it again after --ttl. One with
 --at-most-once doesn't in this period, so give that flag on all machines.
 
-coord once ls, without a program, lists the jobs with their present and last runs. A job that hangs makes all later
-starts skip. Once its run has outlasted its period, they print a warning, also with -q. It has the command that stops
-this run. coord rm /once/NAME/run stops whichever run there is.
+coord once ls, without a program, lists the jobs with their present and last runs. Below the list, on standard error, it
+names each failed run with its machine, and each unfinished or overdue one.
+
+A job that hangs makes all later starts skip. Once its run has outlasted its period, they print a warning, also with -q.
+It has the command that stops this run. coord rm /once/NAME/run stops whichever run there is.
 
 With curl, use /v1/once. ` + manual.Ref("docs/cron.md") + ` has an example.
 ` + fmt.Sprintf(command.WrapperEnv, "the run") + `

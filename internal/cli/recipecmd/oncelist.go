@@ -1,6 +1,7 @@
 package recipecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/recipenode"
+	"github.com/coord-kv/coord/internal/recipe/once"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -48,7 +50,7 @@ func withJobList(g *command.Globals, c *cobra.Command) *cobra.Command {
 }
 
 func printJobs(ctx context.Context, a *command.Invocation, _ []string) error {
-	var overdue []spec.Once
+	var jobs []spec.Once
 	head := [][]string{{"JOB", "STATE", "RUN BY", "SINCE", "LAST RUN", "TOOK", "RESULT"}}
 	err := a.Listing("once", spec.Page{}, head, func(p spec.Page) ([]byte, string, [][]string, error) {
 		l, answer, err := command.Ask(ctx, a, spec.ListOnce, &p, a.ReadHeader())
@@ -58,10 +60,8 @@ func printJobs(ctx context.Context, a *command.Invocation, _ []string) error {
 		known := map[string]*spec.Once{}
 		for i, job := range l.Details {
 			known[job.Once] = &l.Details[i]
-			if job.Run != nil && job.Run.Overdue {
-				overdue = append(overdue, job)
-			}
 		}
+		jobs = append(jobs, l.Details...)
 
 		body, rows, err := describeEach(ctx, a, "job", answer.Body, l.Names, func(ctx context.Context, name string) (_ *spec.Once, _ []string, err error) {
 			job := known[name]
@@ -70,7 +70,7 @@ func printJobs(ctx context.Context, a *command.Invocation, _ []string) error {
 					return nil, nil, err
 				}
 			}
-			return job, jobRow(job), nil
+			return job, jobRow(a, job), nil
 		})
 		return body, l.Next, rows, err
 	})
@@ -78,19 +78,47 @@ func printJobs(ctx context.Context, a *command.Invocation, _ []string) error {
 		return err
 	}
 
-	for _, job := range overdue {
-		noteBelow(a, "the run of %q has outlasted its period; if it hangs, stop it with: %s", job.Once, stopRun(a, job.Once, job.Run.Token))
-	}
+	noteProblems(a, jobs)
 	return nil
 }
 
-func jobRow(job *spec.Once) []string {
+// noteProblems names the jobs that need attention, because in a long list their rows have scrolled
+// away. The most urgent come last. The table has no column for this, since scripts may read it.
+func noteProblems(a *command.Invocation, jobs []spec.Once) {
+	failed := slices.DeleteFunc(slices.Clone(jobs), func(job spec.Once) bool { return !hasFailed(&job) })
+	slices.SortStableFunc(failed, func(x, y spec.Once) int { return cmp.Compare(x.Last.Ended, y.Last.Ended) })
+	for _, job := range failed {
+		r := job.Last
+		noteBelow(a, "the last run of %q failed on %s at %s: %s", job.Once, command.Plain(r.Owner), timeCell(r.Ended), command.Plain(r.Status))
+	}
+
+	for _, job := range jobs {
+		if job.State == "unfinished" {
+			noteBelow(a, "the run of %q in this period didn't finish: it was stopped, or its session has ended", job.Once)
+		}
+	}
+
+	for _, job := range jobs {
+		if job.Run != nil && job.Run.Overdue {
+			noteBelow(a, "the run of %q has outlasted its period; if it hangs, stop it with: %s", job.Once, stopRun(a, job.Once, job.Run.Token))
+		}
+	}
+}
+
+func hasFailed(job *spec.Once) bool {
+	return job.Last != nil && once.IsFailure(job.Last.Status, job.Last.Failed)
+}
+
+func jobRow(a *command.Invocation, job *spec.Once) []string {
 	row := []string{command.Plain(job.Once), job.State, "-", "-", "-", "-", "-"}
 	if r := job.Run; r != nil {
 		copy(row[2:], []string{command.Plain(r.Owner), timeCell(r.Since)})
 	}
 	if r := job.Last; r != nil {
 		copy(row[4:], []string{timeCell(r.Began), tookText(r.Ended.Std().Sub(r.Began.Std())), command.Plain(r.Status)})
+	}
+	if hasFailed(job) {
+		row[6] = a.Out.Color(command.Bad, row[6])
 	}
 	return row
 }

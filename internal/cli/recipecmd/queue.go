@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -69,7 +71,8 @@ func listQueues(g *command.Globals) *cobra.Command {
 		Short: "List the queues",
 		Long: `List the queues, with the number of items, of those that consumers have, are delayed or have failed. TAKEN FOR
 is the longest time for which a consumer has had its item. WAITING SINCE is the push of the oldest item that is ready
-for a consumer. Empty columns are left out. -o raw prints names.`,
+for a consumer. Empty columns are left out. -o raw prints names. Below the list, on standard error, the command names each
+queue with an item that has been taken for over an hour.`,
 		Example: "  coord queues ls",
 		Args:    maybeName("queue"),
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
@@ -101,8 +104,10 @@ job hangs, end it with coord queues fail. -o raw prints ids.`,
 }
 
 func printQueues(ctx context.Context, a *command.Invocation, p spec.Page) error {
+	var mu sync.Mutex
+	var hung []*spec.Queue
 	head := [][]string{{"QUEUE", "ITEMS", "TAKEN", "DELAYED", "FAILED", "TAKEN FOR", "WAITING SINCE"}}
-	return a.Listing("queues", p, head, func(p spec.Page) ([]byte, string, [][]string, error) {
+	err := a.Listing("queues", p, head, func(p spec.Page) ([]byte, string, [][]string, error) {
 		l, answer, err := command.Ask(ctx, a, spec.ListQueues, &p, a.ReadHeader())
 		if err != nil {
 			return nil, "", nil, command.Failed(err, "list the queues")
@@ -113,6 +118,11 @@ func printQueues(ctx context.Context, a *command.Invocation, p spec.Page) error 
 			if err != nil {
 				return nil, nil, err
 			}
+			if q.ReceivedSince != 0 && time.Since(q.ReceivedSince.Std()) > queue.TakenLong {
+				mu.Lock()
+				hung = append(hung, q)
+				mu.Unlock()
+			}
 			return q, []string{
 				command.Plain(name), fmt.Sprint(q.Length), fmt.Sprint(q.Received), fmt.Sprint(q.Delayed), fmt.Sprint(q.Failed),
 				ageCell(q.ReceivedSince), timeCell(q.Oldest),
@@ -120,6 +130,18 @@ func printQueues(ctx context.Context, a *command.Invocation, p spec.Page) error 
 		})
 		return body, l.Next, rows, err
 	})
+	if err != nil || a.Output != "table" {
+		return err
+	}
+
+	// In a long list, these rows have scrolled away. The oldest comes last.
+	slices.SortFunc(hung, func(x, y *spec.Queue) int {
+		return cmp.Or(cmp.Compare(y.ReceivedSince, x.ReceivedSince), cmp.Compare(x.Queue, y.Queue))
+	})
+	for _, q := range hung {
+		noteBelow(a, "an item of %q has been taken for %s; see: %s", q.Queue, ageCell(q.ReceivedSince), a.Advise("queues show", q.Queue))
+	}
+	return nil
 }
 
 func printItems(ctx context.Context, a *command.Invocation, name string, p spec.Page) error {
