@@ -168,6 +168,33 @@ func TestHungWork(t *testing.T) {
 	p.inspectBoth("hung-lock")
 }
 
+// TestJobResults: at each width, a row has its last run, its whole result, and the machine of a failure.
+func TestJobResults(t *testing.T) {
+	t.Parallel()
+	m := startLate(t, 3*time.Hour+12*time.Minute)
+	long := "couldn't upload /var/backups/" + strings.Repeat("0123456789", 8) + ".tar: " + strings.Repeat("the disk is full, ", 8) + "giving up"
+	session := m.session("db-2:77")
+	m.do("POST", "/once/backup?every=24h&owner=db-2.fra.example.com:77", "", session...)
+	m.do("POST", "/once/backup/fail?status="+strings.ReplaceAll(long, " ", "+"), "", session...)
+	m.do("POST", "/once/backup?every=24h&owner=db-3.fra.example.com:9120", "", session...)
+	m.runJob("shop-send-invoices", "exit code 1")
+	m.runJob("sitemap", "exit code 0")
+
+	p := m.open("jobs")
+	for _, width := range []int64{400, 730, 1000, 1170, 1280, 1440} {
+		p.resize(width, 900)
+		p.see("tr", "backupRunningbegan 3 h")
+		p.see("td", long+"failed on db-2.fra.example.com:77")
+		p.see("tr", "shop-send-invoicesFailed3 h")
+		p.see("td", "exit code 1failed on web-1:411")
+		p.see("tr", "sitemapDone3 h")
+		p.until(`[...document.querySelectorAll('[data-title="Last run"], [data-title=Result], [data-title=Result] *')]
+			.every(e => e.checkVisibility() && e.scrollWidth <= e.clientWidth)`)
+		p.screenshot(fmt.Sprint("job-results-", width))
+	}
+	p.inspectBoth("job-results")
+}
+
 // TestRetryAll: it reaches the items that aren't shown, and stops at a full queue.
 func TestRetryAll(t *testing.T) {
 	t.Parallel()

@@ -12,6 +12,7 @@ import { Holder } from './contest.js'
 
 const has = (/** @type {Job} */ job, kind = '') => !!job.concerns?.some(c => c.kind === kind)
 const took = (/** @type {JobRecord} */ r) => exactDuration(Date.parse(r.ended) - Date.parse(r.began))
+const status = (/** @type {JobRecord} */ r) => r.status || (r.failed ? 'failed' : '–')
 
 /**
  * The token is the zxid that has created the run's node, so no later run has this ETag.
@@ -32,7 +33,8 @@ const confirmStop = (name, run) => ask({
 
 /** @param {Job} job */
 function state(job) {
-  const trouble = ['damaged', 'overdue', 'unfinished'].find(kind => has(job, kind))
+  const failed = !job.run && has(job, 'failed_run') ? 'failed' : undefined
+  const trouble = ['damaged', 'overdue', 'unfinished'].find(kind => has(job, kind)) ?? failed
   return html`<${Flag} kind=${trouble && 'warn'}>${(trouble ?? job.state).replace(/^./, c => c.toUpperCase())}<//>`
 }
 
@@ -58,7 +60,7 @@ function Details({ name = '' }) {
   if (!job) return html`<${Missing} problem=${problem} />`
 
   const facts = last && {
-    Result: html`<bdi class=${has(job, 'failed_run') ? 'warn' : null}>${last.status || (last.failed ? 'failed' : '–')}</bdi>`,
+    Result: html`<bdi class=${has(job, 'failed_run') ? 'warn' : null}>${status(last)}</bdi>`,
     'Run by': html`<bdi>${last.owner}</bdi>`, Began: date(last.began), Took: took(last), Token: html`<code>${last.token}</code>`,
   }
   return html`
@@ -76,20 +78,25 @@ function Details({ name = '' }) {
 /** @param {Job} job */
 function result(job) {
   if (!job.last) return '–'
-  return html`<${Flag} kind=${has(job, 'failed_run') && 'warn'}><${Name} text=${job.last.status || (job.last.failed ? 'failed' : '–')} /><//>`
+  if (!has(job, 'failed_run')) return html`<bdi>${status(job.last)}</bdi>`
+  return html`<div><bdi class="warn">${status(job.last)}</bdi><div class="dim">failed on <bdi>${job.last.owner}</bdi></div></div>`
 }
+
+/** The present run has no columns of its own, which leaves room for the last run and its result. */
+const present = (/** @type {Job} */ job) => html`<div>
+  ${state(job)}
+  ${job.run && html`<div class="dim">began <${Age} since=${job.run.since} /> ago<${Name} text=${job.run.owner} /></div>`}
+</div>`
 
 /** @type {import('../table.js').List<Job>} */
 const list = {
   title: 'Jobs', view: 'jobs', order: 'those that need attention first', id: j => j.once,
   columns: [
     { title: 'Job', cell: j => html`<${Name} text=${j.once} />` },
-    { title: 'State', width: 104, cell: state },
-    { title: 'Run by', width: '16%', cell: j => html`<${Name} text=${j.run?.owner ?? '–'} />` },
-    { title: 'Running for', width: 92, class: 'num', cell: j => (j.run ? html`<${Age} since=${j.run.since} />` : '–') },
-    { title: 'Last run', width: 120, class: 'num optional', cell: j => (j.last ? html`<${Age} since=${j.last.began} /> ago` : '–') },
+    { title: 'State', width: '20%', cell: present },
+    { title: 'Last run', width: 120, class: 'num', cell: j => (j.last ? html`<span><${Age} since=${j.last.began} /> ago</span>` : '–') },
     { title: 'Took', width: 88, class: 'num optional roomy', cell: j => (j.last ? took(j.last) : '–') },
-    { title: 'Result', width: 132, cell: result },
+    { title: 'Result', width: '32%', cell: result },
   ],
   empty: { title: 'There is no job', command: coord.exampleJob() },
   Details,
