@@ -276,6 +276,35 @@ groups:
           summary: "The queues of {{ $labels.job }} have failed items: {{ $value }}."
           runbook: coord manual runbooks CoordQueueItemsFailed
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordqueueitemsfailed
+      # Only members that are up to date have the gauges of the next three alerts. With "min", all of them must agree, so that one
+      # wrong clock raises no alert. If healthy work takes longer than a threshold, raise it.
+      - alert: CoordQueueItemTakenLong
+        expr: >-
+          min without (instance) (coord_queue_oldest_taken_seconds) > 3600
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A consumer has had an item of {{ $labels.job }} for {{ $value | humanizeDuration }}; it may hang."
+          runbook: coord manual runbooks CoordQueueItemTakenLong
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordqueueitemtakenlong
+      - alert: CoordJobOverdue
+        expr: >- # the threshold spares frequent jobs, which may often outlast a short period
+          min without (instance) (coord_once_oldest_overdue_seconds) > 900
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A run in {{ $labels.job }} began {{ $value | humanizeDuration }} ago and has outlasted its period: later starts are skipped."
+          runbook: coord manual runbooks CoordJobOverdue
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordjoboverdue
+      - alert: CoordJobFailed
+        expr: >-
+          min without (instance) (coord_once_problems{problem!="overdue"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Jobs of {{ $labels.job }} whose last run counts as {{ $labels.problem }}: {{ $value }}."
+          runbook: coord manual runbooks CoordJobFailed
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordjobfailed
       - alert: CoordLocksLost
         expr: >-
           sum without (instance, reason) (increase(coord_lock_lost_total[10m])) > 5
@@ -356,11 +385,12 @@ groups:
       # A fault that ends before the "for" of its alert starts that time anew, and so would never fire. ALERTS_FOR_STATE has the time at
       # which an alert became pending. This alert has no severity of its own: it keeps that of the other one, whose name is in the label alert.
       #
-      # Left out are a forecast, and what a rolling restart causes once for each member. CoordMemberDown and CoordPeerLinkDown cover that.
+      # Left out are a forecast, healthy work that ends a little late, and what a rolling restart causes once for each member.
+      # CoordMemberDown and CoordPeerLinkDown cover the last.
       - alert: CoordFaultRecurs
         expr: >-
           label_replace(
-          changes(ALERTS_FOR_STATE{alertname=~"Coord[A-Z].*", alertname!~"Coord(FaultRecurs|DiskWillFill|QuorumAtRisk)", condition!="peer-link"}[2h]) + 1 >= 6
+          changes(ALERTS_FOR_STATE{alertname=~"Coord[A-Z].*", alertname!~"Coord(FaultRecurs|DiskWillFill|QuorumAtRisk|QueueItemTakenLong|JobOverdue)", condition!="peer-link"}[2h]) + 1 >= 6
           and last_over_time(ALERTS_FOR_STATE{alertname=~"Coord[A-Z].*"}[20m])
           unless ignoring (alertstate) last_over_time(ALERTS{alertname=~"Coord[A-Z].*", alertstate="firing"}[20m]),
           "alert", "$1", "alertname", "(.*)")

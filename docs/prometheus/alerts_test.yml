@@ -675,6 +675,63 @@ tests:
               summary: "The queues of coord have failed items: 1."
               runbook: coord manual runbooks CoordQueueItemsFailed
               runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordqueueitemsfailed
+  - name: an item and a run hang, and a job fails; n3 has none of these gauges
+    interval: 1m
+    input_series:
+      - {series: 'up{job="coord", instance="n1"}', values: "1x40"}
+      - {series: 'up{job="coord", instance="n2"}', values: "1x40"}
+      - {series: 'up{job="coord", instance="n3"}', values: "1x40"}
+      - {series: 'coord_queue_oldest_taken_seconds{job="coord", instance="n1"}', values: "3600+60x30 0x10"}
+      - {series: 'coord_queue_oldest_taken_seconds{job="coord", instance="n2"}', values: "3600+60x30 0x10"}
+      - {series: 'coord_once_oldest_overdue_seconds{job="coord", instance="n1"}', values: "82800+60x30 0x10"}
+      - {series: 'coord_once_oldest_overdue_seconds{job="coord", instance="n2"}', values: "82800+60x30 0x10"}
+      - {series: 'coord_once_problems{job="coord", instance="n1", problem="overdue"}', values: "1x30 0x10"}
+      - {series: 'coord_once_problems{job="coord", instance="n2", problem="overdue"}', values: "1x30 0x10"}
+      - {series: 'coord_once_problems{job="coord", instance="n1", problem="failed"}', values: "2x30 0x10"}
+      - {series: 'coord_once_problems{job="coord", instance="n2", problem="failed"}', values: "2x30 0x10"}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 14m, exp_samples: []}
+      - {expr: ALERTS, eval_time: 31m, exp_samples: []}
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: CoordQueueItemTakenLong
+        exp_alerts:
+          - exp_labels: {severity: warning, job: coord}
+            exp_annotations:
+              summary: "A consumer has had an item of coord for 1h 20m 0s; it may hang."
+              runbook: coord manual runbooks CoordQueueItemTakenLong
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordqueueitemtakenlong
+      - eval_time: 20m
+        alertname: CoordJobOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, job: coord}
+            exp_annotations:
+              summary: "A run in coord began 23h 20m 0s ago and has outlasted its period: later starts are skipped."
+              runbook: coord manual runbooks CoordJobOverdue
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordjoboverdue
+      - eval_time: 20m
+        alertname: CoordJobFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, job: coord, problem: failed}
+            exp_annotations:
+              summary: "Jobs of coord whose last run counts as failed: 2."
+              runbook: coord manual runbooks CoordJobFailed
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordjobfailed
+  - name: healthy work often ends a little late
+    interval: 1m
+    input_series:
+      - {series: 'coord_queue_oldest_taken_seconds{job="coord", instance="n1"}', values: "3500+60x4 3500+60x4 3500+60x4 3500+60x4 3500+60x4 3500+60x4 3500+60x4 3500+60x4"}
+      - {series: 'coord_once_oldest_overdue_seconds{job="coord", instance="n1"}', values: "0 3300+60x3 0 3300+60x3 0 3300+60x3 0 3300+60x3 0 3300+60x3 0 3300+60x3 0 3300+60x3 0 3300+60x3"}
+      - {series: 'coord_once_problems{job="coord", instance="n1", problem="overdue"}', values: "1x40"}
+    promql_expr_test:
+      - {expr: 'last_over_time(ALERTS{alertstate="firing"}[1h])', eval_time: 39m, exp_samples: []}
+  - name: the clock of one member is ahead
+    interval: 1m
+    input_series:
+      - {series: 'coord_queue_oldest_taken_seconds{job="coord", instance="n1"}', values: "5x20"}
+      - {series: 'coord_queue_oldest_taken_seconds{job="coord", instance="n2"}', values: "7205x20"}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 20m, exp_samples: []}
   - name: other programs have "coord" in their job
     interval: 1m
     input_series:

@@ -226,6 +226,31 @@ var alertDrills = []struct {
 		d.fires()
 		d.resolves(1)
 	}},
+	{"QueueItemTakenLong JobOverdue", 3, nil, func(d *scrapedDrill) {
+		var item, run struct{ Token string }
+		d.send("POST", "/v1/queues/imports/items", "endless.csv")
+		d.check(json.Unmarshal(d.nodes[0].request("POST", "/v1/queues/imports/receive?ttl=24h", "").Body.Bytes(), &item))
+		d.check(json.Unmarshal(d.nodes[0].request("POST", "/v1/once/report?every=55m&ttl=24h&owner=web-2", "").Body.Bytes(), &run))
+		d.runbooks = strings.NewReplacer("--token TOKEN", "--token "+item.Token, "TOKEN.0", run.Token+".0").Replace(d.runbooks)
+		d.pass(54, nil)
+		d.expectEmpty("ALERTS")
+		d.pass(23, nil)
+
+		// The member that is cut off misses the repair.
+		d.nodes[2].cutOff.Store(true)
+		d.pass(1, nil)
+		d.fires()
+		d.resolves(1)
+		d.expectEmpty(`{instance="n3",__name__=~"coord_once_.*|coord_queue_oldest_taken_seconds"}`)
+	}},
+	{"JobFailed", 1, nil, func(d *scrapedDrill) {
+		var s struct{ Session, Secret string }
+		d.check(json.Unmarshal(d.nodes[0].request("POST", "/v1/once/invoices?every=23h&owner=web-1", "").Body.Bytes(), &s))
+		d.nodes[0].request("POST", "/v1/once/invoices/end?status=exit+code+1", "", "Coord-Session", s.Session, "Coord-Session-Secret", s.Secret)
+		d.pass(17, nil)
+		d.fires()
+		d.resolves(1)
+	}},
 	{"LocksLost StaleHolderFenced", 1, nil, func(d *scrapedDrill) {
 		var lock struct{ Token string }
 		d.pass(7, func() {
