@@ -248,10 +248,11 @@ groups:
           summary: "One heartbeat in a hundred arrives less than a second before its session would expire."
           runbook: coord manual runbooks CoordHeartbeatSlackLow
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordheartbeatslacklow
+      # The next three alerts leave out members that aren't ready: in an old state, waits never end.
       - alert: CoordLockWaitLong
         expr: >- # over HTTP, a waiter asks anew after 10 minutes, and its time begins again at 0
-          max without (instance) (max_over_time(coord_lock_oldest_waiter_seconds[11m])) > 530
-          and max without (instance) (max_over_time(coord_lock_oldest_waiter_seconds[2m])) > 45
+          max without (instance) (max_over_time(coord_lock_oldest_waiter_seconds[11m]) unless coord_ready == 0) > 530
+          and max without (instance) (max_over_time(coord_lock_oldest_waiter_seconds[2m]) unless coord_ready == 0) > 45
         for: 9m
         labels: {severity: warning}
         annotations:
@@ -260,7 +261,7 @@ groups:
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordlockwaitlong
       - alert: CoordQueueBacklog
         expr: >-
-          max without (instance) (coord_queue_oldest_item_seconds) > 3600
+          max without (instance) (coord_queue_oldest_item_seconds unless coord_ready == 0) > 3600
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -269,7 +270,7 @@ groups:
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordqueuebacklog
       - alert: CoordQueueItemsFailed
         expr: >-
-          max without (instance, state) (coord_queue_items{state="failed"}) > 0
+          max without (instance, state) (coord_queue_items{state="failed"} unless ignoring (state) coord_ready == 0) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -725,6 +725,15 @@ tests:
       - {series: 'coord_once_problems{job="coord", instance="n1", problem="overdue"}', values: "1x40"}
     promql_expr_test:
       - {expr: 'last_over_time(ALERTS{alertstate="firing"}[1h])', eval_time: 39m, exp_samples: []}
+  - name: a member is cut off, and its old state has a waiter, a waiting item and a failed one
+    interval: 1m
+    input_series:
+      - {series: 'coord_ready{job="coord", instance="n3"}', values: "0x30"}
+      - {series: 'coord_lock_oldest_waiter_seconds{job="coord", instance="n3"}', values: "600+60x30"}
+      - {series: 'coord_queue_oldest_item_seconds{job="coord", instance="n3"}', values: "3600+60x30"}
+      - {series: 'coord_queue_items{job="coord", instance="n3", state="failed"}', values: "1x30"}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname!="CoordNotReady"}', eval_time: 30m, exp_samples: []}
   - name: the clock of one member is ahead
     interval: 1m
     input_series:
