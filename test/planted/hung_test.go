@@ -7,6 +7,12 @@ var hungBugs = []bug{
 	{"every-run-overdue", "a start warns of a run that is within its period", []edit{
 		{"internal/recipe/once/once.go", `Overdue: s.Period == nil`, `Overdue: true`},
 	}, "coord/once"},
+	{"failure-counts-for-ever", "the alert for a failed job that never runs again never ends", []edit{
+		{"internal/front/metrics/hung.go", ` && now.Sub(r.Ended.Std()) < failureCounts`, ``},
+	}, "internal/front/metrics"},
+	{"survey-skips-rest-of-queue", "a scrape that ends inside a queue hides its other items", []edit{
+		{"internal/front/metrics/hung.go", `resumes && !walkQueue(begun, claim)`, `resumes && claim == "" && !walkQueue(begun, claim)`},
+	}, "internal/front/metrics"},
 	{"failed-item-loses-data", "an item that an operator fails loses its data", []edit{
 		{"internal/recipe/queue/remove.go", `Path: q.aside(to), Data: r.item.Data}`, `Path: q.aside(to)}`},
 	}, "internal/cli"},
