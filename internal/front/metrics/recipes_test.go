@@ -33,20 +33,13 @@ func TestOldestWait(t *testing.T) {
 func BenchmarkScrape(b *testing.B) {
 	for _, shape := range []struct{ locks, waiters int }{{1, 10_000}, {10_000, 1}, {100_000, 1}} {
 		b.Run(fmt.Sprintf("locks=%d/waiters=%d", shape.locks, shape.waiters), func(b *testing.B) {
-			m := fsm.New()
-			m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.OpenSession{Timeout: time.Minute}}}})
-			limits := op.DefaultLimits()
-			limits.Ephemerals = 1 << 20
-			limits.ChangedNodes = 1 << 20
-			limits.EventBytes = 1 << 30
-			m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.SetLimits{Limits: limits}}}})
+			w := newWork(b)
 			for i := range shape.locks * (shape.waiters + 1) {
+				session := w.do(&op.Request{Op: &op.OpenSession{Timeout: time.Minute}}).Session.ID
 				o := &op.Create{Path: fmt.Sprintf("/locks/l%d/x-lock-", i%shape.locks), Kind: op.Ephemeral, Sequence: true, Parents: true}
-				if res := m.Apply(&op.Batch{Requests: []*op.Request{{Op: o, Session: 1}}}).Results[0]; res.Err != nil {
-					b.Fatal(res.Err)
-				}
+				w.do(&op.Request{Op: o, Session: session})
 			}
-			v := m.View()
+			v := w.View()
 			for b.Loop() {
 				countRecipes(v, time.Now())
 			}
