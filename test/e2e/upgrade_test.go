@@ -63,12 +63,17 @@ func TestUpgrade(t *testing.T) {
 	if out, err := c.upgradeAt(n[1]); newer && (err == nil || !strings.Contains(out, "n1")) {
 		t.Errorf("coord upgrade with an old member: %v\n%s", err, out)
 	}
+	setQuota := []string{binary, "quotas", "set", "/queues/shop-", "--prefix", "--hard-count", "9", "-e"}
+	for _, p := range n[:2] {
+		expectOutput(t, 1, "state version 11", nil, append(setQuota, p.http)...)
+	}
 	c.sameState(r.stateVersion)
 	c.replace(n[0], binary)
 	if out, err := c.upgradeAt(n[2]); err != nil {
 		t.Errorf("coord upgrade: %v\n%s", err, out)
 	}
 	c.sameState(int(fsm.MaxLevel))
+	expectOutput(t, 0, "/queues/shop- (prefix)", nil, append(setQuota, n[0].http)...)
 	load.stop()
 	load.check(n[1])
 	c.sameState(int(fsm.MaxLevel))

@@ -137,6 +137,7 @@ func expectCommandsWork(t *testing.T, program string, p *process) {
 		{"lock x -- echo held", "held"},
 		{"queues push jobs first", ""},
 		{"queues pop jobs", "first"},
+		{"export /queues", "jobs/items"},
 	} {
 		expectOutput(t, 0, c.want, []string{"COORD_ENDPOINTS=" + p.http}, append([]string{program}, strings.Fields(c.args)...)...)
 	}
