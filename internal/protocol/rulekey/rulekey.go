@@ -6,6 +6,7 @@ package rulekey
 
 import (
 	"iter"
+	"slices"
 	"strings"
 
 	"github.com/coord-kv/coord/internal/protocol/recipenode"
@@ -17,16 +18,15 @@ import (
 // a subtree relies on that: it uses the key in place of all names that the rule decides.
 const mark = "\x01"
 
-// IsRecipeDir reports whether the children of a top-level directory are recipes. It affects
+// RecipeDirs has the names of the top-level directories whose children are recipes. It affects
 // decisions, so adding a name takes a new state version.
-func IsRecipeDir(name string) bool {
-	switch name {
-	case "locks", "elections", "fences", "queues", "barriers", "latches", "counters", "groups",
-		"services", "config", recipenode.DoublesDir[1:], recipenode.OnceDir[1:]:
-		return true
-	}
-	return false
+var RecipeDirs = [...]string{
+	"locks", "elections", "fences", "queues", "barriers", "latches", "counters", "groups",
+	"services", "config", recipenode.DoublesDir[1:], recipenode.OnceDir[1:],
 }
+
+// IsRecipeDir reports whether name is one of RecipeDirs.
+func IsRecipeDir(name string) bool { return slices.Contains(RecipeDirs[:], name) }
 
 // OfPrefix returns the key of the rule for a prefix.
 func OfPrefix(prefix string) string { return prefix + mark }
