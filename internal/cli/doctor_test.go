@@ -340,7 +340,7 @@ var doctorDrills = map[string]struct {
 		d.check(os.WriteFile("shop.token", []byte(token), 0o600))
 		d.Setenv("COORD_USER", "")
 		r := d.shell("coord doctor --token-file shop.token")
-		d.shows(r, "only the conditions of n1, n2, n3 were checked: denied\nchecked: 0 of 3; problems: unknown")
+		d.shows(r, "only the conditions of n1, n2, n3 were checked: denied\ncoord quotas ls\ncoord queues ls\nchecked: 0 of 3; problems: unknown")
 		if r.code != 1 {
 			d.Errorf("doctor has checked no member, and exits with %d", r.code)
 		}

@@ -3,6 +3,7 @@ package admincmd
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -105,6 +106,9 @@ func (b *bench) measure(c *cobra.Command, run benchRun) error {
 
 func (b *bench) failed(err error) error {
 	e := &command.Error{Code: command.ExitUnavailable, Err: fmt.Errorf("couldn't measure: %w", err), Why: coord.Hint(err), Next: "coord status"}
+	if errors.Is(err, &op.Error{Code: op.Denied}) {
+		e.Next = "a benchmark needs write on /coord-bench, and slows everybody who shares the cluster; measure a test cluster, such as coord dev"
+	}
 	b.AdviseError(e)
 	return e
 }

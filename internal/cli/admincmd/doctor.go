@@ -20,6 +20,7 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/health"
 	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/internal/server/config"
+	"github.com/coord-kv/coord/op"
 )
 
 var doctorCodes = map[string]int{condition.Warning: 2, condition.Critical: 3}
@@ -117,6 +118,7 @@ func examineVitals(ctx context.Context, g *command.Globals) (*doctor.Cluster, er
 		c.Accounts[r.Self().Name] = accounts[i]
 		if m := r.Self(); errs[i] != nil {
 			c.Skipped[m.Name] = shortReason(m.Endpoint, errs[i])
+			c.Denied = c.Denied || errors.Is(errs[i], &op.Error{Code: op.Denied})
 		} else {
 			c.Members, m.Conditions = append(c.Members, *members[i]), members[i].Conditions // these are newer
 		}

@@ -25,6 +25,7 @@ type Cluster struct {
 	Health  *health.Report
 	Members []Member          // those that have reported their vitals
 	Skipped map[string]string // why others haven't, by name
+	Denied  bool              // one of these reasons is that the caller is no administrator
 	Now     time.Time
 
 	Accounts map[string]map[string]room.AccountUse // by member and account; a team has only its own

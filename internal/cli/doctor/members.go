@@ -139,6 +139,14 @@ func incomplete(c *Cluster) (all []health.Finding) {
 		unchecked(fmt.Sprintf("only the conditions of %s were checked: %s", strings.Join(members[why], ", "), why),
 			"if there are rules, use the token of an administrator, or a member's admin.sock")
 	}
+	if c.Denied {
+		all = append(all, finding(condition.Note, "your own recipes and quotas weren't checked, but you may list them",
+			step("your permissions and limits", "coord", "whoami"),
+			step("full quotas", "coord", "quotas", "ls"),
+			step("backlogs and failed items", "coord", "queues", "ls"),
+			step("failed and overdue jobs", "coord", "once", "ls"),
+			step("holders and waiters", "coord", "locks", "ls")))
+	}
 	if slices.ContainsFunc(c.Members, func(m Member) bool { return m.TokensHidden }) {
 		unchecked("the expiry of tokens wasn't checked", "run this command as an administrator")
 	}
