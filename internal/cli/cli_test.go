@@ -62,11 +62,15 @@ func startMemberWith(t *testing.T, history watch.Limits) string {
 	return url
 }
 
-func serveMember(t *testing.T, history watch.Limits) (string, *member.Member) {
+func serveMember(t *testing.T, history watch.Limits, changes ...func(*member.Config)) (string, *member.Member) {
 	log := slog.New(slog.DiscardHandler)
-	m, err := member.Open(member.Config{
+	config := member.Config{
 		Name: "n1", Memory: true, Members: []peer.Member{{Name: "n1", Addr: "127.0.0.1:0"}}, Logger: log, History: history, JournalBytes: 4 << 20,
-	})
+	}
+	for _, change := range changes {
+		change(&config)
+	}
+	m, err := member.Open(config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,6 +141,7 @@ var masks = []struct {
 	to string
 }{
 	{regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{3})?Z`), "TIME"},
+	{regexp.MustCompile(`coord-[\w-]{43}`), "TOKEN"},
 	{regexp.MustCompile(`c-[0-9a-f]{16}`), "c-ID"},
 	{regexp.MustCompile(`http://127\.0\.0\.1:\d+`), "URL"},
 	{regexp.MustCompile(`(secret +|SESSION_SECRET=)[A-Za-z0-9_-]{22}`), "${1}SECRET"},

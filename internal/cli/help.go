@@ -20,7 +20,7 @@ var rootGroups = []struct{ title, names string }{
 	{"Coordinate", "locks elections queues barriers latches counters groups services config sessions leases"},
 	{"Run members", "dev serve check-config tls restore zookeeper lab"},
 	{"Operate", "status check doctor members backup upgrade limits quotas bench debug"},
-	{"Access", "accounts rules acls whoami"},
+	{"Access", "teams accounts rules acls whoami"},
 	{"This tool", "contexts completion version help manual"},
 	{"Topics of coord help", "exit-codes"},
 }

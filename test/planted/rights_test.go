@@ -13,7 +13,7 @@ func init() {
 			{"internal/cli/admincmd/rulechange.go", `rand.Text()`, `rand.Text()[:0]`},
 		}, "internal/cli:TestRulesNameLosers"},
 		{"rights-loss-is-quiet", "-q hides who loses access", []edit{
-			{"internal/cli/admincmd/rulechange.go", `c.a.Warn("%q loses`, `c.a.Note("%q loses`},
+			{"internal/cli/admincmd/rulechange.go", `a.Warn("%q loses`, `a.Note("%q loses`},
 		}, "internal/cli:TestRulesNameLosers"},
 	}...)
 }

@@ -12,7 +12,7 @@ import (
 func Commands(g *command.Globals) []*cobra.Command {
 	return []*cobra.Command{
 		newStatus(g), newCheck(g), newDoctor(g), newMembers(g), newBackup(g), newUpgrade(g), newLimits(g), newBench(g), newDebug(g),
-		newAccounts(g), newRules(g), newWhoami(g),
+		newTeams(g), newAccounts(g), newRules(g), newWhoami(g),
 		newTLS(g.IO), newRestore(g), newZooKeeper(g),
 	}
 }

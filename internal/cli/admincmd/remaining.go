@@ -46,7 +46,9 @@ func sessionsOf(ctx context.Context, a *command.Invocation, account string) (all
 
 	var in spec.SessionPage
 	for {
-		page, _, err := coord.Ask(ctx, client, spec.ListSessions, &in)
+		pageCtx, cancel := context.WithTimeout(ctx, a.Timeout)
+		page, _, err := coord.Ask(pageCtx, client, spec.ListSessions, &in)
+		cancel()
 		if err != nil {
 			return nil, err
 		}

@@ -53,15 +53,34 @@ func (c *ruleChange) warn(now *spec.Rule) {
 		return
 	}
 
+	for _, l := range losses(c.before, now.ACL, c.root) {
+		l.warn(c.a, c.scope)
+	}
+}
+
+// loss is what a new rule takes away from one identity.
+type loss struct {
+	who    string
+	perms  op.Perm
+	source string // of the permissions
+}
+
+// losses compares two rules. It leaves out the administrators, whom root names.
+func losses(before *spec.Rule, now, root spec.ACL) (all []loss) {
 	source := "the cluster was open"
-	for i, e := range c.before.ACL.Entries() {
-		if c.before.Path != "" {
-			source = "the rule of " + scope(c.before.Path, c.before.Prefix) + " gave " + grants(c.before.ACL[i:i+1])
+	for i, e := range before.ACL.Entries() {
+		if before.Path != "" {
+			source = "the rule of " + scope(before.Path, before.Prefix) + " gave " + grants(before.ACL[i:i+1])
 		}
-		if lost := e.Perms &^ granted(now.ACL, e); lost != 0 && granted(c.root, e)&op.Admin == 0 {
-			c.a.Warn("%q loses the permission to %s %s: %s", grantee(e.Scheme, e.ID), acltext.Words(lost, "and"), c.scope, source)
+		if lost := e.Perms &^ granted(now, e); lost != 0 && granted(root, e)&op.Admin == 0 {
+			all = append(all, loss{grantee(e.Scheme, e.ID), lost, source})
 		}
 	}
+	return all
+}
+
+func (l loss) warn(a *command.Invocation, where string) {
+	a.Warn("%q loses the permission to %s %s: %s", l.who, acltext.Words(l.perms, "and"), where, l.source)
 }
 
 // granted returns what acl grants to every caller that the entry who matches.

@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,6 +18,25 @@ const (
 	completionTime  = time.Second // after a longer time, the shell would seem to hang
 	completionNames = 200
 )
+
+// CompleteName completes the first argument from the names that list returns in time.
+func (g *Globals) CompleteName(list func(context.Context, *coord.Client) []string) cobra.CompletionFunc {
+	return func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		const how = cobra.ShellCompDirectiveNoFileComp
+		if len(args) > 0 || g.Prepare(c) != nil {
+			return nil, how
+		}
+		cl, err := g.client(c)
+		if err != nil {
+			return nil, how
+		}
+		defer cl.Close()
+
+		ctx, cancel := context.WithTimeout(context.Background(), completionTime)
+		defer cancel()
+		return slices.DeleteFunc(list(ctx, cl), func(name string) bool { return !strings.HasPrefix(name, typed) }), how
+	}
+}
 
 // CompletePath completes the path of a node from the current tree, as far as it can be read in time.
 func (g *Globals) CompletePath(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {

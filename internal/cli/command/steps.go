@@ -26,6 +26,18 @@ func (a *Invocation) DeleteSomeChildren(ctx context.Context, path string) (n int
 	return d.page(ctx, path)
 }
 
+// DeleteChildren deletes children of dir, with subtrees of any size. Their paths must be sorted.
+// It returns the number of deleted nodes, also with an error. A missing child is no error.
+func (a *Invocation) DeleteChildren(ctx context.Context, dir string, paths []string) (int64, error) {
+	d := &subtreeDeleter{a: a, root: dir}
+	for some := range slices.Chunk(paths, stepNodes) {
+		if err := d.children(ctx, dir, some); err != nil {
+			return d.deleted, err
+		}
+	}
+	return d.deleted, nil
+}
+
 // subtreeDeleter deletes a subtree in steps, each in one transaction. Each step checks the condition on the root, which
 // stays true because deleting children doesn't change their parent's data.
 type subtreeDeleter struct {

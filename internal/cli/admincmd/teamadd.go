@@ -1,0 +1,266 @@
+package admincmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/protocol/manual"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/op"
+)
+
+// teamName leaves room for a hyphen and a letter in the name of a service. With a hyphen, a name
+// would lie in the prefix of another one.
+var teamName = regexp.MustCompile(`^[a-z0-9]{1,61}$`)
+
+func addTeam(g *command.Globals) *cobra.Command {
+	return g.WithFlags(&cobra.Command{
+		Use:   "add TEAM",
+		Short: "Create a team's account, rules, limits and quotas, and print its token",
+		Long: `Create a team's account, rules, limits and quotas, and print its token. The team shop may then use /shop, and the
+recipes whose names begin with shop-. A name has lower-case letters and digits.
+
+Whoever the rule of a directory such as /services names keeps that permission on the team's recipes. The command warns
+of everybody who loses one, also with -q.
+
+A second run only adds what is missing. It changes no rule or number, and prints a token only if the account has none,
+so append its output to the token's file. It leaves out a limit or quota that could stop a running team, and warns.
+
+Exit code 4: the name, or data with that name, belongs to somebody else, or the cluster has no rules yet.
+
+See ` + manual.Ref("docs/teams.md#add-a-team") + `.`,
+		Example: "  umask 077 && coord teams add shop >> shop.token",
+		Args:    positional("name of the team"),
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
+			switch name := args[0]; {
+			case !teamName.MatchString(name):
+				return command.UsageError(a.Cmd, fmt.Errorf("%.100q can't be a team's name: use up to 61 lower-case letters and digits, without hyphens", name))
+			case isReserved(name), !op.ValidAccountName(name):
+				return command.UsageError(a.Cmd, fmt.Errorf("%q can't be a team's name: coord itself uses it", name))
+			}
+
+			t, err := readTeam(ctx, a, args[0], "add")
+			if err != nil {
+				return err
+			}
+			s := &teamSetup{team: t}
+			if err := s.check(ctx); err != nil {
+				return adminFailed(err, listRulesCommand, "add the team %s", t.name)
+			}
+			if err := s.complete(ctx); err != nil {
+				return t.unfinished(err, "add")
+			}
+			return s.report()
+		}),
+	})
+}
+
+// teamSetup adds the parts that a team lacks.
+type teamSetup struct {
+	*team
+	cluster *spec.Status
+	existed bool     // the team, at least in part
+	added   []string // for people
+	token   string   // "" if the account had one
+}
+
+// check returns an error if the team can't be added. It changes nothing.
+func (s *teamSetup) check(ctx context.Context) (err error) {
+	s.cluster, _, err = command.Ask(ctx, s.a, spec.ShowCluster, &spec.None{})
+	switch {
+	case err != nil:
+		return err
+	case len(s.rules) == 0:
+		return s.refusal("add", "the cluster has no rules, so every caller may use everything",
+			"secure it first; see "+manual.Ref("docs/security.md"))
+	case s.cluster.StateLevel < stateversion.AccountLimits:
+		return s.refusal("add", fmt.Sprintf("its limits need state version %d, and the cluster has %d", stateversion.AccountLimits, s.cluster.StateLevel),
+			"coord upgrade --help")
+	case len(s.inner) > 0:
+		return s.refusal("add", fmt.Sprintf("its prefix %s- would cover the names of the team %s", s.name, s.inner[0]),
+			"choose another name, or set its rules and quotas one by one")
+	}
+
+	s.existed = slices.ContainsFunc(s.places, func(p place) bool {
+		r := s.rule(p)
+		return r != nil && namesAccount(r.ACL, s.name)
+	})
+	if s.existed {
+		return nil
+	}
+	return s.checkUnused(ctx)
+}
+
+// checkUnused returns an error if a new team would get what belongs to somebody else.
+func (s *teamSetup) checkUnused(ctx context.Context) error {
+	used, err := s.nodes(ctx)
+	if err != nil {
+		return err
+	}
+	for _, r := range s.ownRules() {
+		used = append(used, "the rule of "+scope(r.Path, r.Prefix))
+	}
+
+	// An interrupted run leaves an account that has no token, and that no rule names.
+	hasRights := slices.ContainsFunc(s.rules, func(r spec.Rule) bool { return namesAccount(r.ACL, s.name) })
+	if s.account != nil && (len(s.account.Tokens) > 0 || hasRights) {
+		used = slices.Insert(used, 0, "the account "+s.name)
+	}
+	if len(used) == 0 {
+		return nil
+	}
+
+	first := "let its account write to /" + s.name
+	if s.account == nil {
+		first = "add the account " + s.name + ", let it write to /" + s.name
+	}
+	acl := s.firstGrants()
+	if r := s.rule(s.places[0]); r != nil {
+		acl = append(acl, r.ACL...)
+	}
+	return s.refusal("add", "the name is in use, but not by a team: "+some(used, 5),
+		fmt.Sprintf("choose another name; or, if all that is the team's, %s, and add the team again: coord rules set /%s %s", first, s.name, grants(acl)))
+}
+
+func (s *teamSetup) firstGrants() spec.ACL {
+	return spec.ACL{{Scheme: "user", ID: s.name, Perms: namedRights["write"]}}
+}
+
+// complete makes the token last, so a failed run has none to lose, and no program can use a team
+// before it has its limits.
+func (s *teamSetup) complete(ctx context.Context) error {
+	for _, step := range []func(context.Context) error{s.addAccount, s.addRules, s.addLimits, s.addQuotas, s.addToken} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *teamSetup) addAccount(ctx context.Context) (err error) {
+	if s.account == nil {
+		s.account, _, err = command.Ask(ctx, s.a, spec.PutAccount, &spec.AccountSettings{AccountName: accountName(s.name)})
+		s.added = append(s.added, "the account")
+	}
+	return err
+}
+
+func (s *teamSetup) addRules(ctx context.Context) error {
+	var set []spec.Rule
+	defer func() { s.warnOfLosses(set) }() // also after an error, because the next run doesn't
+
+	for _, p := range s.places {
+		if r := s.rule(p); r != nil {
+			if write, _ := namedRights["write"].Parse(); write&^granted(r.ACL, op.ACL{Scheme: "user", ID: s.name}) != 0 {
+				s.a.Warn("%s may not write to %s; its rule stays as it is: %s", s.name, p, grants(r.ACL))
+			}
+			continue
+		}
+
+		kept := s.dirGrants(p)
+		in := &spec.RuleSettings{NodePath: spec.NodePath{Path: p.Path}, Prefix: p.Prefix, ACL: append(s.firstGrants(), kept...)}
+		r, _, err := command.Ask(ctx, s.a, spec.PutRule, in)
+		if err != nil {
+			return err
+		}
+		set = append(set, *r)
+		if len(kept) > 0 {
+			s.a.Note("%s keeps the permissions of %s: %s", p, op.Parent(p.Path), grants(kept))
+		}
+	}
+
+	if len(set) > 0 {
+		s.added = append(s.added, phrase.Plural(len(set), "rule"))
+	}
+	return nil
+}
+
+// warnOfLosses prints one warning for each entry of the rules above that the new rules override.
+func (s *teamSetup) warnOfLosses(set []spec.Rule) {
+	var order []loss
+	where := map[loss][]string{}
+	root := s.rule(place{Path: op.Root})
+	for _, r := range set {
+		own := s.ruleAbove("", r.Path)
+		for _, top := range teamRoots {
+			before := s.ruleAbove(top, r.Path)
+			if top != "" && before == own {
+				continue
+			}
+
+			for _, l := range losses(before, r.ACL, root.ACL) {
+				if where[l] == nil {
+					order = append(order, l)
+				}
+				where[l] = append(where[l], scope(top+r.Path, r.Prefix))
+			}
+		}
+	}
+
+	for _, l := range order {
+		l.warn(s.a, some(where[l], 3))
+	}
+}
+
+// ruleAbove returns the rule that has decided at a place of the team, below one of teamRoots.
+func (s *teamSetup) ruleAbove(top, path string) *spec.Rule {
+	at := func(path string) *spec.Rule { return s.rule(place{Path: path}) }
+	if dir := op.Parent(path); dir != op.Root {
+		return cmp.Or(at(top+dir), at(dir), at(top), at(op.Root))
+	}
+	return cmp.Or(at(top), at(op.Root))
+}
+
+func (s *teamSetup) addToken(ctx context.Context) error {
+	if len(s.account.Tokens) > 0 {
+		return nil
+	}
+
+	in := &spec.TokenSettings{TokenName: spec.TokenName{AccountName: accountName(s.name), Name: "first"}, Token: spec.NewToken()}
+	if _, _, err := command.Ask(ctx, s.a, spec.PutToken, in); err != nil {
+		return err
+	}
+	s.token, s.added = in.Token, append(s.added, "a token")
+	return nil
+}
+
+func (s *teamSetup) report() (err error) {
+	a := s.a
+	switch {
+	case a.Output == "json":
+		err = a.Out.Encode(struct {
+			Team  string `json:"team"`
+			Token string `json:"token,omitempty"`
+		}{s.name, s.token})
+	case s.token != "":
+		a.Out.Line("%s", s.token)
+	}
+	if err = cmp.Or(err, a.Out.Flush()); err != nil {
+		e := s.refusal("print the token of", command.Reason(err), command.Proposal("accounts token add", s.name))
+		e.Code = command.ExitOther
+		return e
+	}
+
+	if s.existed {
+		a.Note("the team %s exists; added: %s", s.name, cmp.Or(phrase.List(s.added, "and"), "nothing"))
+	}
+	a.Note("%s may use /%[1]s, and recipes whose names begin with %[1]s-", s.name)
+	a.Note("limits: %s; change them with: %s", s.describeLimits(), a.Advise("accounts set", s.name))
+	a.Note("quotas: %s; change them with: %s", s.describeQuotas(), a.Advise("quotas set"))
+	if s.token == "" {
+		a.Note("no token was printed, because %s has one; for another: %s", s.name, a.Advise("accounts token add", s.name))
+	} else {
+		a.Note("the token first of %s is shown only once; programs read it from the file in COORD_TOKEN_FILE", s.name)
+	}
+
+	s.warnOfSum()
+	return nil
+}

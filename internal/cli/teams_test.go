@@ -1,0 +1,238 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/cluster/member"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/test/testenv"
+	"github.com/coord-kv/coord/watch"
+)
+
+// secure gives the member at url the administrator ops, whose token commands then use.
+func secure(t *testing.T, url string) {
+	t.Setenv("COORD_ENDPOINTS", url)
+	t.Setenv("COORD_TOKEN", outputOf(t, "accounts add ops"))
+	outputOf(t, "rules set / ops=admin")
+}
+
+// as runs commands with another token.
+func as(t *testing.T, token string, lines ...string) {
+	t.Helper()
+	defer t.Setenv("COORD_TOKEN", os.Getenv("COORD_TOKEN"))
+	t.Setenv("COORD_TOKEN", token)
+	for _, line := range lines {
+		outputOf(t, line)
+	}
+}
+
+func expectParts(t *testing.T, line string, code int, parts ...string) result {
+	t.Helper()
+	r := execute(t.Context(), "", words(line)...)
+	for _, part := range parts {
+		if r.code != code || !strings.Contains(r.out+r.err, part) {
+			t.Errorf("coord %s: got\n%swant exit code %d and %q", line, r.show(), code, part)
+		}
+	}
+	return r
+}
+
+// teamParts returns the rules, quotas, accounts and sessions, without what a failed command adds.
+func teamParts(t *testing.T) string {
+	var l spec.Accounts
+	json.Unmarshal([]byte(outputOf(t, "accounts ls -o json")), &l)
+	all := outputOf(t, "rules ls") + outputOf(t, "quotas ls") + outputOf(t, "sessions ls -o raw")
+	for _, x := range l.Accounts {
+		all += fmt.Sprintln(x.Name, x.Rate, x.Tokens)
+		for _, g := range x.Limits.Gauges() {
+			all += fmt.Sprintln(g.Name, g.Limit)
+		}
+	}
+	return all
+}
+
+// interrupted runs a command that is cancelled at its write number n, which takes effect but gets
+// no response. It reports whether the command had so many writes.
+func interrupted(t *testing.T, line string, n int32) (result, bool) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+
+	target, _ := url.Parse(os.Getenv("COORD_ENDPOINTS"))
+	proxy := httputil.NewSingleHostReverseProxy(target)
+	var writes atomic.Int32
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet || writes.Add(1) < n {
+			proxy.ServeHTTP(w, r)
+			return
+		}
+		proxy.ServeHTTP(httptest.NewRecorder(), r)
+		cancel()
+		w.WriteHeader(http.StatusBadGateway)
+	}))
+	defer front.Close()
+
+	r := execute(ctx, "", append(words(line), "-e", front.URL)...)
+	return r, writes.Load() >= n
+}
+
+// TestTeamsInterrupted: after an interruption at any write, a second run has the result of one
+// whole run.
+func TestTeamsInterrupted(t *testing.T) {
+	secure(t, startMember(t))
+	outputOf(t, "teams add bank")
+	outputOf(t, "rules set /services bank=read")
+	without := teamParts(t)
+	outputOf(t, "teams add shop")
+	with := teamParts(t)
+	outputOf(t, "teams rm shop -y")
+
+	stride := int32(1)
+	if testenv.Sample(t) {
+		stride = 10
+	}
+	for n, more := int32(1), true; more; n += stride {
+		first, cutAdd := interrupted(t, "teams add shop", n)
+		if cutAdd && (first.code == 0 || first.out != "" || !strings.Contains(first.err, "run the same command again")) {
+			t.Fatalf("add, interrupted at write %d: got\n%swant no token, and the advice to run it again", n, first.show())
+		}
+
+		second := succeed(t, "", "teams", "add", "shop")
+		token := strings.TrimSpace(first.out + second.out)
+		if got := teamParts(t); got != with {
+			t.Fatalf("add, interrupted at write %d and run again: got\n%s\nwant\n%s", n, got, with)
+		}
+		if token == "" { // only the response to the last write was lost
+			if !cutAdd || !strings.Contains(second.err, "coord accounts token add shop") {
+				t.Fatalf("add, interrupted at write %d and run again: got\n%swant a token, or the way to one", n, second.show())
+			}
+			token = outputOf(t, "accounts token add shop")
+		}
+
+		as(t, token, "queues push shop-jobs a", "set /shop/key value", "leases grant --ttl 1h")
+		outputOf(t, "rules set /queues/shop- --prefix shop=write bank=write")
+		_, cutRemoval := interrupted(t, "teams rm shop -y", n)
+		execute(t.Context(), "", "teams", "rm", "shop", "-y") // it finds no team if the last write has arrived
+		if got := teamParts(t) + outputOf(t, "ls -R /"); !strings.HasPrefix(got, without) || strings.Contains(got, "shop") {
+			t.Fatalf("rm, interrupted at write %d and run again: got\n%s\nwant\n%s", n, got, without)
+		}
+		more = cutAdd || cutRemoval
+	}
+}
+
+func TestTeamsRemoveLargeData(t *testing.T) {
+	secure(t, startMember(t))
+	outputOf(t, "teams add shop")
+	var ops []string
+	create := func(path string) { ops = append(ops, `{"op":"create","path":"`+path+`","parents":true}`) }
+	for i := range 1100 { // more than a page
+		create(fmt.Sprintf("/counters/shop-%d", i))
+	}
+	for i := range 300 {
+		create(fmt.Sprintf("/shop/big/%d", i))
+	}
+	for _, other := range []string{"shop", "shop+", "shop.", "shopping-1"} {
+		create("/counters/" + other)
+	}
+	for ; len(ops) > 0; ops = ops[min(500, len(ops)):] {
+		succeed(t, `{"ops":[`+strings.Join(ops[:min(500, len(ops))], ",")+`]}`, "txn", "-f", "-")
+	}
+	outputOf(t, "limits changed_nodes=100")
+
+	expectParts(t, "teams rm shop -y", 0, "and 1090 more", "removed, with 1404 nodes")
+	if got, want := outputOf(t, "ls /counters -o raw"), "shop\nshop+\nshop.\nshopping-1"; got != want {
+		t.Errorf("the remaining counters are %q, want %q", got, want)
+	}
+}
+
+// TestTeamsSpareRunningTeam: a second add sets nothing that would stop a team at once.
+func TestTeamsSpareRunningTeam(t *testing.T) {
+	secure(t, startMember(t))
+	token := outputOf(t, "teams add shop")
+	outputOf(t, "accounts set shop --rate 0 --sessions 0 --connections 0 --byte-rate 0")
+	outputOf(t, "quotas rm /counters/shop- --prefix")
+	outputOf(t, "quotas rm /queues/shop- --prefix")
+	for _, name := range []string{"a", "b"} {
+		succeed(t, strings.Repeat("x", 600_000), "set", "-p", "/counters/shop-"+name, "-")
+	}
+
+	client, err := coord.New(coord.WithToken(token))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	var leases errgroup.Group
+	leases.SetLimit(16)
+	for range 501 {
+		leases.Go(func() error {
+			_, _, err := coord.Ask(t.Context(), client, command.WithoutKey(spec.OfLeases.Open), &spec.OpenSession{TTL: time.Hour})
+			return err
+		})
+	}
+	if err := leases.Wait(); err != nil {
+		t.Fatal(err)
+	}
+
+	expectParts(t, "teams add shop", 0, "added: 2 limits and 1 quota", "shop has no rate, and gets none",
+		"gets no sessions limit, because it already uses 501; choose one: coord accounts set shop --sessions 1503",
+		"already has 2 nodes with 1.1 MiB; choose one: coord quotas set /counters/shop- --prefix --hard-count 10000 --hard-bytes 3MiB")
+	as(t, token, "counters add shop-new 1")
+}
+
+func TestTeamsAtOldStateVersions(t *testing.T) {
+	at := func(version uint32) {
+		t.Setenv("COORD_TOKEN", "")
+		url, _ := serveMember(t, watch.Limits{}, func(c *member.Config) { c.Replica.MaxLevel = version })
+		secure(t, url)
+	}
+
+	at(stateversion.AccountLimits - 1)
+	expectParts(t, "teams add shop", 4, "need state version 10")
+	if got := outputOf(t, "accounts ls -o raw"); got != "ops" {
+		t.Errorf("after the refusal, the accounts are %q, want only ops", got)
+	}
+
+	at(stateversion.PrefixQuotas - 1)
+	r := expectParts(t, "teams add shop", 0, "after the upgrade, run this again: coord teams add shop")
+	as(t, strings.TrimSpace(r.out), "queues push shop-jobs a")
+	expectParts(t, "teams rm shop -y", 0, "the team shop is removed")
+}
+
+func TestTeamsWarnOfMaxData(t *testing.T) {
+	url, _ := serveMember(t, watch.Limits{}, func(c *member.Config) { c.Replica.MaxData = 200 << 20 })
+	secure(t, url)
+	if r := succeed(t, "", "teams", "add", "shop", "-q"); r.err != "" {
+		t.Errorf("the first team fits, but add says: %s", r.err)
+	}
+	expectParts(t, "teams add bank -q", 0, "the quotas of 2 teams allow about 221 MiB, but max-data is 200 MiB")
+}
+
+func TestTeamsCantBench(t *testing.T) {
+	secure(t, startMember(t))
+	t.Setenv("COORD_TOKEN", outputOf(t, "teams add shop"))
+	expectParts(t, "bench write", 5, "measure a test cluster")
+}
+
+// TestTeamsKeepCaller: an address makes the team's token that of an administrator.
+func TestTeamsKeepCaller(t *testing.T) {
+	secure(t, startMember(t))
+	token := outputOf(t, "teams add shop")
+	outputOf(t, "rules set / ops=admin ip:127.0.0.1=admin")
+	t.Setenv("COORD_TOKEN", token)
+	expectParts(t, "teams rm shop -y", 4, "this command uses the team's own token")
+}
