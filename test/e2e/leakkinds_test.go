@@ -19,8 +19,8 @@ import (
 // leakStep takes one more of something at a member. A connection stays open until ctx ends.
 type leakStep func(ctx context.Context, p *process) error
 
-// errAtLimit says that the expected limit of the account has refused a leakStep.
-var errAtLimit = errors.New("at the account's limit")
+// errAtLimit says that the expected limit or quota of the team has refused a leakStep.
+var errAtLimit = errors.New("at the team's limit")
 
 // leaker has the bugs of a team.
 type leaker struct {
@@ -67,6 +67,19 @@ func (l *leaker) largeValue(ctx context.Context, p *process) error {
 	value := strings.Repeat("x", 1e6)
 	status, body, _ := sendWith(ctx, l.web, "PUT", "https://"+p.http+"/v1/nodes"+l.dir, value, nil)
 	return l.judge("--byte-rate", status, body)
+}
+
+// item pushes to one of many queues, so the limit of a single queue wouldn't help.
+func (l *leaker) item(ctx context.Context, p *process) error {
+	url := "https://" + p.http + "/v1/queues/" + l.name + "-idle-" + rand.Text()[:1] + "/items"
+	status, body, _ := sendWith(ctx, l.web, "POST", url, strings.Repeat("x", 4096), nil)
+	switch {
+	case status/100 == 2:
+		return nil
+	case strings.Contains(body, `"quota_exceeded"`) && strings.Contains(body, "/queues/"+l.name+"-"):
+		return errAtLimit
+	}
+	return fmt.Errorf("%d %s", status, body)
 }
 
 func (l *leaker) stream(ctx context.Context, p *process) error {

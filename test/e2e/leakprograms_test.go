@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"testing"
 	"time"
 
 	"github.com/coord-kv/coord/coord"
@@ -42,13 +43,16 @@ var teamCommands = map[string][]string{
 
 func (p *teamProgram) count(event string) int { return strings.Count(p.events.String(), event+"\n") }
 
+// addTeam returns the stage of a new team, which has the limits and quotas of coord teams add.
+func (c *closedCluster) addTeam(t *testing.T, name string) *stage {
+	s := &stage{closedCluster: c, t: t, name: name, dir: "/" + name, desk: c.members[2]}
+	s.token = s.desk.admin(t, "teams", "add", name)
+	s.settle()
+	return s
+}
+
 // startTeam starts a program for each client. They try the members in the cluster's order.
 func startTeam(s *stage, role string) (all []*teamProgram) {
-	for _, dir := range []string{"/locks/", "/queues/"} {
-		s.desk.admin(s.t, "rules", "set", dir+s.name+"-", "--prefix", s.name+"=write")
-	}
-	s.settle()
-
 	for _, client := range []string{"go", "python", "node", "kazoo"} {
 		p := &teamProgram{client: client, name: s.name + "-" + client, role: role}
 		all = append(all, p)

@@ -16,15 +16,15 @@ import (
 	"github.com/coord-kv/coord/test/testenv"
 )
 
-var withoutLimit = flag.String("without-limit", "", "a limit that TestLanguagesLeaks leaves out, such as sessions; the test must fail then")
+var withoutLimit = flag.String("without-limit", "", "a limit that TestLanguagesLeaks leaves out, such as sessions or hard-bytes; the test must fail then")
 
 const (
 	teamTTL   = 15 * time.Second // the default of the libraries
 	leakLoops = 4                // at each member
 )
 
-// TestLanguagesLeaks: the limits of an account keep its five leaks from the healthy team, and cost
-// neither team a grant.
+// TestLanguagesLeaks: the limits and quotas of a team keep its six leaks from the healthy team, and
+// cost neither team a grant.
 func TestLanguagesLeaks(t *testing.T) {
 	needLanguages(t)
 	if exec.Command(debianPython, "-c", "import kazoo").Run() != nil {
@@ -32,6 +32,10 @@ func TestLanguagesLeaks(t *testing.T) {
 	}
 	s := startLeakScene(t)
 	s.limit("sessions=600", "results=128KiB", "connections=20", "byte-rate=1MiB")
+	s.lower([]string{"quotas", "set", "/queues/leaky-", "--prefix"}, "hard-bytes=128KiB")
+
+	// The quota stays full, so the team's holders have to acknowledge their items there.
+	s.play("queues without workers", s.leaky.item, nil)
 
 	// Leases and keys outlast their leaks, so --sessions would refuse later ZooKeeper clients.
 	s.play("ZooKeeper clients", s.leaky.zooKeeperClient, nil)
@@ -78,7 +82,7 @@ func startLeakScene(t *testing.T) *leakScene {
 	slices.Reverse(c.members[:leader+1])
 
 	s := &leakScene{
-		stage: c.newStage(t, language{}, "healthy"), leaky: newLeaker(c.newStage(t, language{}, "leaky")),
+		stage: c.addTeam(t, "healthy"), leaky: newLeaker(c.addTeam(t, "leaky")),
 		alive: c.members, disconnects: map[*teamProgram]int{},
 	}
 	s.programs = append(startTeam(s.stage, "busy"), startTeam(s.leaky.stage, "holder")...)
@@ -89,11 +93,16 @@ func startLeakScene(t *testing.T) *leakScene {
 }
 
 func (s *leakScene) limit(limits ...string) {
-	args := []string{"accounts", "set", s.leaky.name}
+	s.lower([]string{"accounts", "set", s.leaky.name}, limits...)
+}
+
+// lower runs a command that sets limits. Those of a new team are too high for these members.
+func (s *leakScene) lower(args []string, limits ...string) {
 	for _, limit := range limits {
-		if !strings.HasPrefix(limit, *withoutLimit+"=") {
-			args = append(args, "--"+limit)
+		if strings.HasPrefix(limit, *withoutLimit+"=") {
+			limit = *withoutLimit + "=0"
 		}
+		args = append(args, "--"+limit)
 	}
 	s.desk.admin(s.t, args...)
 	s.settle()
@@ -121,7 +130,7 @@ func (s *leakScene) play(what string, step leakStep, fault func()) {
 	}
 
 	for _, p := range s.alive {
-		s.await("the account's limit refuses "+what+" at "+p.name, func() bool {
+		s.await("the team's limit refuses "+what+" at "+p.name, func() bool {
 			s.checkPrograms()
 			refusal, _ := refusals.Load(p)
 			if s.t.Failed() {
@@ -153,7 +162,7 @@ func (s *leakScene) awaitProgress() {
 	for _, p := range s.alive { // the clients would hide these refusals by their retries
 		metrics, _ := p.must(s.t, "GET", "/metrics", "", bearer(s.ops))
 		if line := capacityRefusal.FindString(metrics); line != "" {
-			s.t.Fatalf("%s has %s; want only refusals by the account's limits", p.name, line)
+			s.t.Fatalf("%s has %s; want only refusals by the team's limits", p.name, line)
 		}
 	}
 }
