@@ -21,7 +21,7 @@ func init() {
 			{"fsm/purpose.go", "d = room.Demand{Purpose: room.Frees}\n\t\t}\n\t\treturn false", "d = room.Demand{Purpose: room.Frees}\n\t\t}\n\t\treturn true"},
 		}, "fsm:TestDemandChangesNothing"},
 		{"full-note-elsewhere", "an ephemeral node outside a quota's subtree pays for a node inside it", []edit{
-			{"fsm/purpose.go", ` && rulekey.Covers(scope, ev.Path) &&`, ` &&`},
+			{"fsm/purpose.go", `rulekey.Covers(scope, ev.Path)`, `rulekey.Covers(op.Root, ev.Path)`},
 		}, "fsm:TestScenarios/reserve"},
 		{"full-notes-pass-quota", "each deleted ephemeral node pays for a node beyond a quota", []edit{
 			{"fsm/quota.go", `m.stateVersion < stateversion.HardQuotas)`, `true)`},
