@@ -1,8 +1,11 @@
 package coord
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
+	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -21,8 +24,8 @@ func backoff(failures int, limit time.Duration, float func() float64) time.Durat
 }
 
 // What a busy member has refused rests before it is sent again, and all other requests go on. Only
-// the ordered writes of a session wait behind a refused one, and new writes behind those that the
-// account's rate has refused.
+// the ordered writes of a session wait behind a refused one, and new writes behind those that a
+// rate has refused, if it counts them too.
 //
 // Those of a kind rest together, and keep their order. With a pause for each, the request that has
 // waited longest would try least often, and lose each free place to newer ones.
@@ -68,7 +71,8 @@ func (r *rest) advance(now time.Time, float func() float64, until func(time.Time
 }
 
 // served keeps the pauses for a rate short while the member responds to anything else. It isn't
-// overloaded then, and the rate goes to those clients of an account that try most often.
+// overloaded then, and the rate goes to those clients of an account that try most often. That leaves
+// out limitedLane: its large writes would fill the connection, and results expire slowly.
 func (r *rests) served() {
 	for _, r := range []*rest{&r.ordered, &r.free} {
 		if r.overRate != nil || (r.wasRate && !r.active) {
@@ -81,33 +85,78 @@ func (r *rests) served() {
 type rests struct {
 	ordered rest // also of bye
 	free    rest // of restingLane
+	limited rest // of limitedLane
 	watches rest // of watchSet.resting
 }
 
-// limitOf returns the refusal by a limit of the account for which c waits, or nil.
-func (p *pipeline) limitOf(c *call) error {
-	r := &p.rests.free
-	if c.ordered {
-		r = &p.rests.ordered
+// byLimit returns err if a limit of the account or the member is its reason, and otherwise nil.
+func byLimit(err *op.Error) *op.Error {
+	if err.Code == op.RateLimited || err.Code == op.Overloaded {
+		return err
 	}
-	if c.read != nil || r.overRate == nil {
+	return nil
+}
+
+// isLimited reports whether c waits for a limit of the account that counts only some writes: the
+// byte rate, or the stored results. Unlike the rate, these put their number into the refusal.
+func (c *call) isLimited() bool {
+	return c.waitsFor != nil && c.waitsFor.Code == op.RateLimited && c.waitsFor.Limit != 0
+}
+
+// restOf returns the pause of a request without an order.
+func (p *pipeline) restOf(c *call) *rest {
+	if c.isLimited() {
+		return &p.rests.limited
+	}
+	return &p.rests.free
+}
+
+// limitOf returns the refusal by a limit for which the unanswered c waits, or nil.
+func (p *pipeline) limitOf(c *call) error {
+	refusal := c.waitsFor
+	if c.ordered {
+		refusal = cmp.Or(p.rests.ordered.overRate, p.ordered[0].waitsFor)
+	}
+	if refusal == nil {
 		return nil
 	}
-	return r.overRate
+	return refusal
 }
 
 // retry queues a refused request without an order.
 func (p *pipeline) retry(c *call, err *op.Error) {
 	c.resting, c.retried = true, true
-	p.rests.free.refuse(err)
+	c.waitsFor = byLimit(err)
+	p.restOf(c).refuse(err)
 	p.enqueue(c)
 }
+
+// waitBehindRefused lets a new write without an order rest if it would take what refused ones are
+// waiting for. All writes share the rate, and the large ones the byte rate.
+func (p *pipeline) waitBehindRefused(c *call) {
+	limited := p.free[limitedLane]
+	switch {
+	case c.read != nil:
+	case p.rests.free.overRate != nil:
+		c.resting, c.waitsFor = true, p.rests.free.overRate
+	case len(limited) > 0 && c.isLarge():
+		// A write with a key may be waiting for the stored results, which c needs only with a key.
+		rival := func(x *call) bool { return (x.key == "" || c.key != "") && x.isLarge() }
+		if i := slices.IndexFunc(limited, rival); i >= 0 {
+			c.resting, c.retried = true, true
+			c.waitsFor = limited[i].waitsFor
+		}
+	}
+}
+
+func (c *call) isLarge() bool { return costOf(c.o).request > room.LargeWrite }
 
 // advanceRests queues what has rested enough, and calls until with the ends of the other pauses.
 func (p *pipeline) advanceRests(now time.Time, float func() float64, until func(time.Time)) {
 	p.giveWay()
 	p.rests.ordered.advance(now, float, until)
 	p.rests.free.advance(now, float, until)
+	p.rests.limited.advance(now, float, until)
 	p.rests.watches.advance(now, float, until)
 	p.queueRested()
 }
@@ -124,10 +173,18 @@ func (p *pipeline) queueRested() {
 	}
 
 	if !p.rests.free.active {
-		for _, c := range p.free[restingLane] {
-			c.resting = false
-			p.enqueue(c)
-		}
-		p.free[restingLane] = nil
+		p.queueLane(restingLane)
 	}
+	if !p.rests.limited.active {
+		p.queueLane(limitedLane)
+	}
+}
+
+// queueLane returns the resting requests of l to their own lanes.
+func (p *pipeline) queueLane(l lane) {
+	for _, c := range p.free[l] {
+		c.resting = false
+		p.enqueue(c)
+	}
+	p.free[l] = nil
 }

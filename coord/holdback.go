@@ -19,11 +19,14 @@ const (
 	recipeLane              // reads of a session's recipes, which find out whether a lock is lost
 	keyedLane               // writes of a session with an idempotency key
 	restingLane             // refused requests of the other lanes, until their pause ends
+	limitedLane             // the same for writes that wait for a limit of the account besides its rate
 	lanes
 )
 
 func (p *pipeline) laneOf(c *call) lane {
 	switch {
+	case c.resting && c.isLimited():
+		return limitedLane
 	case c.resting:
 		return restingLane
 	case p.session && c.ofRecipe:
@@ -51,7 +54,7 @@ func (p *pipeline) nextLane() bool {
 // mayTake reports whether the first request of a lane may be sent.
 func (p *pipeline) mayTake(l lane) bool {
 	switch {
-	case l == restingLane || len(p.free[l]) == 0 || p.inFlight() >= p.room:
+	case l == restingLane || l == limitedLane || len(p.free[l]) == 0 || p.inFlight() >= p.room:
 		return false
 	case !p.session || l == recipeLane:
 		return true

@@ -77,8 +77,9 @@ type call struct {
 	maybeLogged bool            // may be in a member's log: it was sent and not refused
 	resent      bool            // maybeLogged was set before its last attempt
 	orphan      bool            // the caller no longer waits
-	resting     bool            // in restingLane
-	retried     bool            // it has been there
+	resting     bool            // in restingLane or limitedLane
+	retried     bool            // its success shows that the shortage has eased
+	waitsFor    *op.Error       // the last refusal by a limit that has delayed it on this connection
 	refusal     *op.Error       // of an ordered request, while those sent after it are unanswered
 	done        chan answer     // has a buffer of one, so that finish never blocks
 
@@ -152,8 +153,7 @@ func (p *pipeline) add(c *call) {
 		return
 	}
 
-	// All writes share the rate, so a new one would take what the refused ones are waiting for.
-	c.resting = c.read == nil && p.rests.free.overRate != nil
+	p.waitBehindRefused(c)
 	p.enqueue(c)
 }
 
@@ -326,7 +326,7 @@ func (p *pipeline) reply(f *frame.Reply) verdict {
 	}
 
 	if c.retried {
-		p.rests.free.refusals = 0
+		p.restOf(c).refusals = 0
 	}
 	c.finish(answerOf(f))
 	return fine
@@ -393,6 +393,7 @@ func (p *pipeline) settle() verdict {
 	first := under[0].refusal
 	// None of these has used up its number, so the state machine still expects the first one.
 	p.next = under[0].seq
+	under[0].waitsFor = byLimit(first)
 	p.rejectFrom(0)
 	if transient(first.Code) {
 		p.rests.ordered.refuse(first)
@@ -491,6 +492,10 @@ func (p *pipeline) detached(why error) {
 	// Their numbers are safe to reuse, because the next Welcome says where to continue.
 	p.ordered = slices.DeleteFunc(p.ordered, func(c *call) bool { return c.orphan })
 	p.watches.detached()
+
+	for _, c := range slices.Concat(p.ordered, slices.Concat(p.free[:]...)) {
+		c.waitsFor = nil
+	}
 }
 
 // end fails all requests and watches: the client or session has ended, or the endpoints belong to another cluster.

@@ -16,7 +16,10 @@ func init() {
 			{"internal/recipe/lock/handover.go", `do(recipe.Finishing(e.conn.Context()),`, `do(e.conn.Context(),`},
 		}, "test/whole:TestRateLetsEvictionOvertake"},
 		{"rate-new-writes-first", "new writes take the rate from refused ones", []edit{
-			{"coord/pipeline.go", `c.resting = c.read == nil && p.rests.free.overRate != nil`, ``},
+			{"coord/backoff.go", `c.resting, c.waitsFor = true, p.rests.free.overRate`, ``},
 		}, "test/whole:TestRateIsFair"},
+		{"byte-rate-new-writes-first", "new large writes take the byte rate from refused ones", []edit{
+			{"coord/backoff.go", `case len(limited) > 0 && c.isLarge():`, `case false:`},
+		}, "test/whole:TestByteRateIsFair"},
 	}...)
 }

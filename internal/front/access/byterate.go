@@ -5,12 +5,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/op"
 )
 
 // LargeWrite is the size above which a write counts for the byte rate. Smaller ones always pass, so
 // no lock waits for another program's upload.
-const LargeWrite = MaxFinishBytes
+const LargeWrite = room.LargeWrite
 
 const averagedSeconds = 10
 

@@ -5,6 +5,9 @@ import "fmt"
 // AccountLimits has the limits that op.LimitAccount sets, except the rate. 0 is no limit.
 type AccountLimits struct{ Sessions, Results, Connections, ByteRate int64 }
 
+// LargeWrite is the size in bytes above which a write counts for the byte rate.
+const LargeWrite = 16 << 10
+
 // AccountUse is what an account uses of its limits.
 type AccountUse struct {
 	Sessions    Gauge `json:"sessions" doc:"sessions and leases in the cluster"`
