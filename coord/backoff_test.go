@@ -5,8 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/op"
 )
 
 // refusable has a call of each kind. Each returns once a member has served it.
@@ -134,4 +138,85 @@ func TestRefusedCallEndsWithEngine(t *testing.T) {
 			x.t.Errorf("the call got %v, want ErrClosed", err)
 		}
 	})
+}
+
+// TestByteRateKeepsTurns: small writes don't make a refused large one try more often, and a new
+// large one doesn't take its turn.
+func TestByteRateKeepsTurns(t *testing.T) {
+	runCrowded(t, 10, nil, func(x *crowded) {
+		ctx, large := x.t.Context(), make([]byte, room.LargeWrite+1)
+		x.set(func() { x.busyFor, x.busyWith = "/busy", &op.Error{Code: op.RateLimited, Limit: 1} })
+		go x.c.Create(ctx, "/busy", large)
+		for range 100 {
+			time.Sleep(100 * time.Millisecond)
+			must(x.c.Create(ctx, "/small", nil))(x.t)
+		}
+		x.set(func() {
+			if x.refusals > 30 {
+				x.t.Errorf("the large write was tried %d times, want at most 30", x.refusals)
+			}
+			x.busyFor = ""
+		})
+
+		must(x.c.Create(ctx, "/later", large))(x.t)
+		if got, want := x.paths()[100:], []string{"/busy", "/later"}; !slices.Equal(got, want) {
+			x.t.Errorf("the large writes were applied as %q, want %q", got, want)
+		}
+	})
+}
+
+// TestTimeoutNamesItsOwnReason: a connection error is no reason once a member serves again.
+func TestTimeoutNamesItsOwnReason(t *testing.T) {
+	outage := func(x *crowded) {
+		x.set(func() { x.down = true })
+		x.cut()
+		time.AfterFunc(time.Second, func() { x.set(func() { x.down = false }) })
+	}
+	for name, before := range map[string]func(*crowded, tree){
+		"idle": func(x *crowded, _ tree) { outage(x) },
+		"watching": func(x *crowded, at tree) {
+			x.watch(at, 1)
+			outage(x)
+		},
+		"writing": func(x *crowded, at tree) {
+			outage(x)
+			must(at.Create(x.t.Context(), "/during", nil, IdempotencyKey("a")))(x.t)
+		},
+	} {
+		for _, session := range []bool{false, true} {
+			runCrowded(t, 10, nil, func(x *crowded) {
+				at := x.c.tree
+				if session {
+					at = must(x.c.Session(x.t.Context()))(x.t).tree
+				}
+				must(at.Create(x.t.Context(), "/first", nil))(x.t)
+				before(x, at)
+				time.Sleep(5 * time.Second)
+
+				create := func(path string) string {
+					ctx, cancel := context.WithTimeout(x.t.Context(), time.Second)
+					defer cancel()
+					_, err := at.Create(ctx, path, nil)
+					return fmt.Sprint(err)
+				}
+				expect := func(got, want string) {
+					if !strings.Contains(got, want) {
+						x.t.Errorf("%s, session=%t: got %q, want %q in it", name, session, got, want)
+					}
+				}
+
+				x.set(func() { x.writeTime = 2 * time.Second })
+				expect(create("/slow")+".", "context deadline exceeded.")
+				time.Sleep(2 * time.Second)
+
+				x.set(func() { x.busyFor = "/busy" })
+				expect(create("/busy"), "(overloaded: busy)")
+
+				x.set(func() { x.down = true })
+				x.cut()
+				time.Sleep(time.Millisecond)
+				expect(create("/down"), errDown.Error())
+			})
+		}
+	}
 }

@@ -47,7 +47,7 @@ type engine struct {
 	pinged   time.Time     // when the session's last keep-alive was sent
 	leaving  time.Time     // deadline for leaving a member that has sent Goaway; otherwise zero
 	failures int           // number of failures since the last response
-	lastErr  error         // the last connection error
+	lastErr  error         // the last connection error; nil once it delays no call
 	failed   string        // address of the last connection; the next attempt to connect tries it last
 	cluster  uint64        // ID of the cluster at the last connection; 0 before the first one
 	seen     op.Zxid       // the newest zxid in a response or event of this cluster
@@ -157,6 +157,11 @@ func (e *engine) attach(l transport, t target, w *frame.Welcome, sent time.Time)
 			e.expiry = time.AfterFunc(time.Until(e.lease.stopBy()), e.expire)
 		}
 		e.tellPhase()
+	}
+	// A member without a leader greets too. So for calls that the error has delayed, it stays the
+	// reason until one of them gets a response.
+	if e.behind == nil || !e.p.waiting() {
+		e.lastErr = nil
 	}
 	if !e.p.busy() {
 		e.served()

@@ -51,8 +51,9 @@ type service struct {
 	writeTime      time.Duration // how long the response to a write takes
 	asleep         atomic.Int64  // for how long the client's machine has slept
 
-	busyFor  string // requests for this path are refused
-	refusals int    // of those requests
+	busyFor  string    // requests for this path are refused
+	busyWith *op.Error // their refusal; nil means overloaded
+	refusals int       // of those requests
 
 	// What goes wrong, in percent of the requests.
 	cutBefore, cutAfter, refuse, refuseBye, unknown, lag int
@@ -256,6 +257,9 @@ func (s *service) refuseBusy(l *fakeLink, f frame.Frame) bool {
 	var path string
 	var refusal frame.Frame
 	res := &op.Result{Err: op.Errorf(op.Overloaded, "busy")}
+	if s.busyWith != nil {
+		res.Err = new(*s.busyWith)
+	}
 	switch f := f.(type) {
 	case *frame.Watch:
 		path, refusal = f.Path, &frame.Failed{ID: f.ID, Err: res.Err}

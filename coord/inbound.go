@@ -60,11 +60,17 @@ func (e *engine) handle(f frame.Frame) error {
 		if s := e.p.watches.byID(f.ID); s != nil && f.Result != nil {
 			return e.awaited(s, f)
 		}
-		return e.follow(e.p.reply(f), f.Result)
+
+		ofCall := e.p.calls[f.ID] != nil // a member answers a cancellation even if it can't serve
+		v := e.p.reply(f)
+		if ofCall && v != move {
+			e.lastErr = nil
+		}
+		return e.follow(v, f.Result)
 	case *frame.Pong:
 		e.wakeUp()
 		e.lease.confirmed(f.ID, f.TTL)
-		e.failures = 0
+		e.failures, e.lastErr = 0, nil
 		e.p.rests.served()
 		e.tellPhase()
 	case *frame.Failed:

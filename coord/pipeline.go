@@ -108,9 +108,10 @@ func (p *pipeline) id() uint64 {
 }
 
 // busy reports whether there are unanswered requests or watches.
-func (p *pipeline) busy() bool {
-	return len(p.ordered)+p.queued()+len(p.calls)+p.watches.active() > 0
-}
+func (p *pipeline) busy() bool { return p.waiting() || p.watches.active() > 0 }
+
+// waiting reports whether there are unanswered requests.
+func (p *pipeline) waiting() bool { return len(p.ordered)+p.queued()+len(p.calls) > 0 }
 
 // idle reports whether no response is expected on this connection.
 func (p *pipeline) idle() bool { return len(p.calls) == 0 }
@@ -200,7 +201,7 @@ func (p *pipeline) take(b []byte, bytes int) []byte {
 		b = p.sendOrdered(b, p.ordered[p.sent])
 	}
 	// Last, because the end of the session would fail the requests that are still open.
-	if p.bye != nil && p.bye.id == 0 && !p.rests.ordered.active && len(p.ordered)+p.queued()+len(p.calls) == 0 {
+	if p.bye != nil && p.bye.id == 0 && !p.rests.ordered.active && !p.waiting() {
 		if p.drained != nil {
 			p.drained()
 			return b

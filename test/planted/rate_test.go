@@ -20,6 +20,6 @@ func init() {
 		}, "test/whole:TestRateIsFair"},
 		{"byte-rate-new-writes-first", "new large writes take the byte rate from refused ones", []edit{
 			{"coord/backoff.go", `case len(limited) > 0 && c.isLarge():`, `case false:`},
-		}, "test/whole:TestByteRateIsFair"},
+		}, "coord:TestByteRateKeepsTurns"},
 	}...)
 }
