@@ -164,7 +164,7 @@ func (c *Cache) OnStale(f func(reason error)) {
 		var last error
 		for wakeup.Sleep(c.ctx, cachePause) == nil {
 			why := c.staleness()
-			if c.ctx.Err() == nil && ((why == nil) != (last == nil) || codeOf(why) != codeOf(last)) {
+			if c.ctx.Err() == nil && ((why == nil) != (last == nil) || codeOf(why) != codeOf(last) || limitIn(why) != limitIn(last)) {
 				f(why)
 			}
 			last = why
@@ -183,7 +183,11 @@ func (c *Cache) staleness() error {
 	c.t.e.mu.Lock()
 	defer c.t.e.mu.Unlock()
 	why := cmp.Or(c.t.e.behind, errors.New("the callback or the members are too slow"))
-	return &Error{Code: op.Timeout, Path: c.path, Detail: fmt.Sprintf("the cache is more than %s behind: %v", cacheStale, why)}
+	err := &Error{Code: op.Timeout, Path: c.path, Detail: fmt.Sprintf("the cache is more than %s behind: %v", cacheStale, why)}
+	if limit := limitIn(why); limit != "" {
+		err.WithCause(limit)
+	}
+	return err
 }
 
 // Close stops following changes, and waits for a running callback. The copy can still be read.

@@ -102,6 +102,14 @@ func (c conn) follow(f watch.Filter, from op.Zxid, awaits op.Op) *subscription {
 	return c.t.e.subscribe(want, c.t.e.recipePolicy(true), awaits)
 }
 
+// Behind returns why no member serves the calls and watches, or nil. It is for following.Explain.
+func (c conn) Behind() error {
+	e := c.t.e
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.behind
+}
+
 // ClusterID implements recipe.Identifier.
 func (c conn) ClusterID() uint64 {
 	e := c.t.e

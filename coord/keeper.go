@@ -9,6 +9,7 @@ import (
 
 	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/internal/base/wakeup"
+	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 )
@@ -25,8 +26,9 @@ type Keeper struct {
 // Keeper returns a Keeper whose sessions have these options.
 //
 // report may be nil. It gets nil each time the work has what it needs, such as its registration. It gets the reason when a gap
-// begins, and when the gap continues for another reason. A gap also begins if the first session isn't open after 10 s. The
-// goroutine that has called Run calls report.
+// begins, and when the gap continues for another reason, such as a limit that has refused the next
+// session for 10 s. A gap also begins if the first session isn't open after 10 s. The goroutine
+// that has called Run calls report.
 func (c *Client) Keeper(report func(gap error), opts ...SessionOption) *Keeper {
 	if report == nil {
 		report = func(error) {}
@@ -79,7 +81,7 @@ func (k *Keeper) Run(ctx context.Context, work func(ctx context.Context, s *Sess
 			return err
 		case k.c.ending():
 			return ErrClosed
-		case gap == nil || (s != nil && codeOf(err) != codeOf(gap)):
+		case gap == nil || limitIn(err) != limitIn(gap) || (s != nil && codeOf(err) != codeOf(gap)):
 			gap = err
 			k.report(gap)
 		}
@@ -130,6 +132,16 @@ func use(ctx context.Context, s *Session, work func(context.Context, *Session, f
 		return true, err
 	}
 	return true, state.Err
+}
+
+// limitIn returns the kind of limit that is the reason of err, or "". The code doesn't tell: a
+// session that isn't opened is a timeout, whether in an outage or at a limit.
+func limitIn(err error) endpoint.Failure {
+	switch f := endpoint.FailureOf(err); f {
+	case endpoint.AccountLimit, endpoint.Limit, endpoint.Full:
+		return f
+	}
+	return ""
 }
 
 func codeOf(err error) op.Code {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coord-kv/coord/coord/internal/following"
 	"github.com/coord-kv/coord/internal/base/wakeup"
 )
 
@@ -109,7 +110,8 @@ func (b *Balancer) Pick(ctx context.Context) (Instance, error) {
 	select {
 	case <-b.known:
 	case <-ctx.Done():
-		return Instance{}, fmt.Errorf("discovery: the instances of %s are not known yet: %w", b.service, ctx.Err())
+		why := following.Explain(b.c.Conn(), ctx.Err())
+		return Instance{}, fmt.Errorf("discovery: the instances of %s are not known yet: %w", b.service, why)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -203,10 +203,7 @@ func TestHoldersAboveLimitsSurviveRestart(t *testing.T) {
 		}
 		x.exhaustLimits()
 
-		p := x.members[0].process.Load()
-		p.stopping.Store(true)
-		p.stop()
-		x.processes.Wait()
+		x.stopMember()
 		x.members[0].start()
 		x.wait(time.Minute)
 

@@ -3,6 +3,7 @@ package following
 
 import (
 	"context"
+	"fmt"
 	"iter"
 
 	"github.com/coord-kv/coord/internal/recipe"
@@ -49,6 +50,16 @@ func None[U any](err error) iter.Seq2[U, error] {
 func Why(c recipe.Conn, err error) error {
 	if err != nil && c.Context().Err() != nil {
 		return context.Cause(c.Context())
+	}
+	return err
+}
+
+// Explain adds to err why no member serves c, if none does: an outage, or a limit.
+func Explain(c recipe.Conn, err error) error {
+	if c, ok := c.(interface{ Behind() error }); ok {
+		if why := c.Behind(); why != nil {
+			return fmt.Errorf("%w (%v)", err, why)
+		}
 	}
 	return err
 }
