@@ -36,7 +36,8 @@ func Example() {
 }
 
 func ExampleClient_Set() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client := dial(ctx)
 	defer client.Close()
 
@@ -57,7 +58,8 @@ func ExampleClient_Set() {
 
 // OrSet is for a node that may not be there yet.
 func ExampleOrSet() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client := dial(ctx)
 	defer client.Close()
 
@@ -74,7 +76,8 @@ func ExampleOrSet() {
 }
 
 func ExampleClient_Update() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client := dial(ctx)
 	defer client.Close()
 
@@ -92,7 +95,8 @@ func ExampleClient_Update() {
 }
 
 func ExampleClient_Children() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client := dial(ctx)
 	defer client.Close()
 
@@ -110,7 +114,8 @@ func ExampleClient_Children() {
 }
 
 func ExampleClient_Txn() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client := dial(ctx)
 	defer client.Close()
 
@@ -176,7 +181,8 @@ func ExampleClient_Watch() {
 }
 
 func ExampleClient_Session() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client := dial(ctx)
 
 	defer client.Shutdown(ctx) // unlike Close, it also ends the sessions
@@ -227,7 +233,8 @@ func ExampleKeeper() {
 }
 
 func ExampleCache() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client := dial(ctx)
 	defer client.Close()
 	store(ctx, client, "/routes/shop", "10.0.0.1")
@@ -251,7 +258,8 @@ func ExampleCache() {
 }
 
 func ExampleSession_States() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client := dial(ctx)
 	defer client.Shutdown(ctx)
 	session, err := client.Session(ctx)
@@ -280,7 +288,8 @@ func ExampleSession_States() {
 }
 
 func ExampleIdempotencyKey() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client := dial(ctx)
 	defer client.Close()
 
@@ -301,7 +310,8 @@ func ExampleIdempotencyKey() {
 
 // Ask is for requests that the Client has no method for.
 func ExampleAsk() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client := dial(ctx)
 	defer client.Close()
 
@@ -315,7 +325,8 @@ func ExampleAsk() {
 }
 
 func ExampleAtLeast() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	writer, reader := dial(ctx), dial(ctx)
 	defer writer.Close()
 	defer reader.Close()
@@ -333,7 +344,8 @@ func ExampleAtLeast() {
 }
 
 func ExampleCausal() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	writer, reader := dial(ctx), dial(ctx)
 	defer writer.Close()
 	defer reader.Close()
@@ -356,7 +368,8 @@ func ExampleCausal() {
 }
 
 func ExampleFenced() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client := dial(ctx)
 	defer client.Shutdown(ctx)
 	session, err := client.Session(ctx)
@@ -373,7 +386,7 @@ func ExampleFenced() {
 	}
 	token := coord.Token{Dir: "/locks/nightly", Zxid: held.Stat.Czxid}
 
-	_, err = client.Create(ctx, "/nightly-report", nil, coord.OrSet(), coord.Fenced(token))
+	_, err = session.Create(ctx, "/nightly-report", nil, coord.OrSet(), coord.Fenced(token))
 	fmt.Println(err)
 
 	// Or the holder was stopped for a while, and its session has expired.

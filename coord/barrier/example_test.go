@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log"
 	"sync"
+	"time"
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/barrier"
@@ -13,7 +14,8 @@ import (
 // The examples find the service through COORD_ENDPOINTS.
 
 func ExampleLatch() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client, err := coord.Dial(ctx)
 	if err != nil {
 		log.Fatal(err)
@@ -41,7 +43,8 @@ func ExampleLatch() {
 }
 
 func ExampleDouble_Do() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client, err := coord.Dial(ctx)
 	if err != nil {
 		log.Fatal(err)
@@ -73,7 +76,8 @@ func ExampleDouble_Do() {
 }
 
 func ExampleBarrier() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client, err := coord.Dial(ctx)
 	if err != nil {
 		log.Fatal(err)

@@ -29,14 +29,16 @@ func (s *Shop) Validate() error {
 }
 
 func Example() {
-	ctx := context.Background()
+	ctx := context.Background() // Bind follows changes until it ends
 	client, err := coord.Dial(ctx)
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer client.Close()
 
-	first, err := config.Set(ctx, client, "shop", map[string]string{"limit": "20", "db.url": "postgres://db/shop"},
+	setup, end := context.WithTimeout(ctx, 10*time.Second)
+	defer end()
+	first, err := config.Set(setup, client, "shop", map[string]string{"limit": "20", "db.url": "postgres://db/shop"},
 		config.Author("ann"), config.Comment("first"))
 	if err != nil {
 		log.Fatal(err)
@@ -53,13 +55,15 @@ func Example() {
 	resizePool := func(from, to int) { changes <- fmt.Sprint("limit ", from, " -> ", to) }
 	shop.OnChange(func(old, now Shop) { resizePool(old.Limit, now.Limit) }) // later changes wait for it
 
-	_, err = config.Set(ctx, client, "shop", map[string]string{"limit": "50"}, config.Author("bob"))
+	soon, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	_, err = config.Set(soon, client, "shop", map[string]string{"limit": "50"}, config.Author("bob"))
 	if err != nil {
 		log.Fatal(err)
 	}
 	fmt.Println(<-changes)
 
-	_, err = config.Rollback(ctx, client, "shop", first.Number, config.Comment("50 was too much"))
+	_, err = config.Rollback(soon, client, "shop", first.Number, config.Comment("50 was too much"))
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -71,13 +75,15 @@ func Example() {
 }
 
 func ExampleOnError() {
-	ctx := context.Background()
+	ctx := context.Background() // Bind follows changes until it ends
 	client, err := coord.Dial(ctx)
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer client.Close()
-	if _, err := config.Set(ctx, client, "kiosk", map[string]string{"limit": "20"}); err != nil {
+	soon, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	if _, err := config.Set(soon, client, "kiosk", map[string]string{"limit": "20"}); err != nil {
 		log.Fatal(err)
 	}
 
@@ -88,7 +94,7 @@ func ExampleOnError() {
 	}
 	defer kiosk.Close()
 
-	if _, err := config.Set(ctx, client, "kiosk", map[string]string{"limit": "0"}); err != nil {
+	if _, err := config.Set(soon, client, "kiosk", map[string]string{"limit": "0"}); err != nil {
 		log.Fatal(err)
 	}
 	fmt.Println(<-failures)
@@ -100,7 +106,7 @@ func ExampleOnError() {
 
 // A program can start from its last valid configuration while no member can be reached.
 func ExampleFallback() {
-	ctx := context.Background()
+	ctx := context.Background() // Bind follows changes until it ends
 	dir, err := os.MkdirTemp("", "")
 	if err != nil {
 		log.Fatal(err)
@@ -111,7 +117,9 @@ func ExampleFallback() {
 		log.Fatal(err)
 	}
 	defer client.Close()
-	if _, err := config.Set(ctx, client, "stall", map[string]string{"limit": "20"}); err != nil {
+	soon, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	if _, err := config.Set(soon, client, "stall", map[string]string{"limit": "20"}); err != nil {
 		log.Fatal(err)
 	}
 
@@ -127,12 +135,14 @@ func ExampleFallback() {
 
 // A path can be bound to a single value.
 func ExampleBind_path() {
-	ctx := context.Background()
+	ctx := context.Background() // Bind follows changes until it ends
 	client, err := coord.Dial(ctx)
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer client.Close()
+	soon, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
 
 	verbose, err := config.Bind[bool](ctx, client, "/flags/verbose", config.Default(false))
 	if err != nil {
@@ -143,7 +153,7 @@ func ExampleBind_path() {
 	verbose.OnChange(func(_, now bool) { changed <- now })
 
 	toggled := fmt.Append(nil, !verbose.Get())
-	if _, err := client.Create(ctx, "/flags/verbose", toggled, coord.Parents(), coord.OrSet()); err != nil {
+	if _, err := client.Create(soon, "/flags/verbose", toggled, coord.Parents(), coord.OrSet()); err != nil {
 		log.Fatal(err)
 	}
 	fmt.Println(<-changed, verbose.Get())
@@ -151,7 +161,8 @@ func ExampleBind_path() {
 }
 
 func ExampleUpdate() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client, err := coord.Dial(ctx)
 	if err != nil {
 		log.Fatal(err)

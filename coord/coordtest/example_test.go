@@ -17,7 +17,11 @@ import (
 // publish stands for the code of a program that is tested.
 func publish(ctx context.Context, session *coord.Session, build func(context.Context) []byte) error {
 	return lock.New(session, "report").Do(ctx, func(ctx context.Context, token coord.Token) error {
-		_, err := session.Create(ctx, "/report", build(ctx), coord.OrSet(), coord.Fenced(token))
+		report := build(ctx)
+
+		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+		defer cancel()
+		_, err := session.Create(ctx, "/report", report, coord.OrSet(), coord.Fenced(token))
 		return err
 	})
 }

@@ -78,7 +78,8 @@ func Example() {
 
 // This http.Client sends each request to the next instance of the service.
 func ExampleBalancer_Transport() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client, session := dial(ctx)
 	defer client.Shutdown(ctx)
 	shop := discovery.Instance{Service: "shop", Address: "127.0.0.1", Port: serve()}
@@ -102,7 +103,8 @@ func ExampleBalancer_Transport() {
 
 // A program can set its status itself, for example before it stops.
 func ExampleRegistration_SetStatus() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client, session := dial(ctx)
 	defer client.Shutdown(ctx)
 	mail := discovery.Instance{Service: "mail", ID: "mail-1", Address: "10.0.0.1", Port: 25}

@@ -40,7 +40,9 @@ func Example() {
 			if err != nil {
 				return err
 			}
-			_, err = client.Create(ctx, "/schedule", data, coord.OrSet(), coord.Fenced(term.Token()))
+			soon, cancel := context.WithTimeout(ctx, 10*time.Second)
+			_, err = client.Create(soon, "/schedule", data, coord.OrSet(), coord.Fenced(term.Token()))
+			cancel()
 			if err != nil {
 				return err
 			}

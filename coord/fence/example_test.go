@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"time"
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/fence"
@@ -15,7 +16,8 @@ import (
 
 // Only the holder of a lock may write to this service.
 func Example() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client, err := coord.Dial(ctx)
 	if err != nil {
 		log.Fatal(err)

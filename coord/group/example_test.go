@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log"
+	"time"
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/group"
@@ -32,7 +33,8 @@ func Example() {
 
 // Join is for one session.
 func ExampleJoin() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client, err := coord.Dial(ctx)
 	if err != nil {
 		log.Fatal(err)

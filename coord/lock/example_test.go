@@ -27,12 +27,14 @@ func dial(ctx context.Context) (*coord.Client, *coord.Session, func()) {
 // Only one client at a time does this work. If it has lost the lock in the meantime, its write is refused.
 func Example() {
 	ctx := context.Background()
-	client, session, end := dial(ctx)
+	_, session, end := dial(ctx)
 	defer end()
 
 	nightly := lock.New(session, "nightly", lock.Owner("host-1"))
 	err := nightly.Do(ctx, func(ctx context.Context, token coord.Token) error {
-		_, err := client.Create(ctx, "/nightly-backup", []byte("all is well"), coord.OrSet(), coord.Fenced(token))
+		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+		defer cancel()
+		_, err := session.Create(ctx, "/nightly-backup", []byte("all is well"), coord.OrSet(), coord.Fenced(token))
 		return err // Do unlocks in any case
 	})
 	fmt.Println(err)
@@ -41,7 +43,8 @@ func Example() {
 
 // TryLock doesn't wait, and its error names the holder. To wait for a limited time, use Lock with a timeout.
 func ExampleMutex_TryLock() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	_, session, end := dial(ctx)
 	defer end()
 
@@ -88,7 +91,8 @@ func ExampleMutex_Lock() {
 
 // Readers share the lock. A writer excludes them.
 func ExampleRWMutex() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client, session, end := dial(ctx)
 	defer end()
 	other, err := client.Session(ctx)
@@ -113,7 +117,8 @@ func ExampleRWMutex() {
 
 // At most three clients download at the same time.
 func ExampleNewSemaphore() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	_, session, end := dial(ctx)
 	defer end()
 
@@ -133,7 +138,8 @@ func ExampleNewSemaphore() {
 
 // LockAll acquires all locks or none, in an order that can't deadlock.
 func ExampleLockAll() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	_, session, end := dial(ctx)
 	defer end()
 
@@ -148,7 +154,8 @@ func ExampleLockAll() {
 
 // Inspect shows the holder, the waiters and past holders. Break takes the lock away from a holder that hangs.
 func ExampleInspect() {
-	ctx := context.Background()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
 	client, session, end := dial(ctx)
 	defer end()
 

@@ -27,7 +27,9 @@ func Example() {
 	}
 
 	tick := func() error {
-		session, err := client.Session(ctx) // a new one each time, because an outage ends a session
+		soon, cancel := context.WithTimeout(ctx, 10*time.Second)
+		defer cancel()
+		session, err := client.Session(soon) // a new one each time, because an outage ends a session
 		if err != nil {
 			return err
 		}

@@ -33,11 +33,16 @@ func Example() {
 		return nil
 	}
 
-	err = queue.New(client, "jobs").Configure(ctx, queue.Limits{RetryDelay: 100 * time.Millisecond})
+	setup, end := context.WithTimeout(ctx, 10*time.Second)
+	defer end()
+	err = queue.New(client, "jobs").Configure(setup, queue.Limits{RetryDelay: 100 * time.Millisecond})
 	if err != nil {
 		log.Fatal(err)
 	}
-	_, err = queue.New(client, "jobs").Push(ctx, []byte("resize cat.png"), queue.Priority(9))
+
+	soon, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	_, err = queue.New(client, "jobs").Push(soon, []byte("resize cat.png"), queue.Priority(9))
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -43,7 +43,9 @@ func main() {
 			fmt.Printf("%s: out of the election: %v\n", *name, gap)
 		}
 	}, coord.TTL(*ttl), coord.Name(*name))
-	if err := election.Keep(ctx, keeper, "ledger", leader(client, *name, *every), election.Candidate(*name)); ctx.Err() == nil {
+	err = election.Keep(ctx, keeper, "ledger", leader(client, *name, *every),
+		election.Candidate(*name), election.RetryAfter(10*time.Second))
+	if ctx.Err() == nil {
 		log.Fatal(err)
 	}
 }
@@ -61,6 +63,7 @@ func leader(client *coord.Client, name string, every time.Duration) func(context
 				fmt.Printf("%s: refused: %v\n", name, err)
 			case err != nil:
 				fmt.Printf("%s: not written: %v\n", name, err)
+				return err // another candidate may be able to write
 			default:
 				fmt.Printf("%s: wrote %q\n", name, entry)
 			}
@@ -71,7 +74,8 @@ func leader(client *coord.Client, name string, every time.Duration) func(context
 }
 
 // write makes an entry, whatever the leader's context says: the token decides. In place of the ledger there could be a
-// service that refuses stale tokens as package fence does.
+// service that refuses stale tokens as package fence does. Without the timeout, a leader whose
+// client can't connect would keep its term, and write nothing.
 func write(client *coord.Client, entry string, token coord.Token) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
