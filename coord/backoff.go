@@ -71,8 +71,8 @@ func (r *rest) advance(now time.Time, float func() float64, until func(time.Time
 }
 
 // served keeps the pauses for a rate short while the member responds to anything else. It isn't
-// overloaded then, and the rate goes to those clients of an account that try most often. That leaves
-// out limitedLane: its large writes would fill the connection, and results expire slowly.
+// overloaded then, and the rate goes to those clients of an account that try most often. That
+// leaves out limitedLane: its large writes would fill the connection, and results expire slowly.
 func (r *rests) served() {
 	for _, r := range []*rest{&r.ordered, &r.free} {
 		if r.overRate != nil || (r.wasRate && !r.active) {

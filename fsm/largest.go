@@ -34,7 +34,8 @@ func (v *View) Largest(auth []op.Identity) room.Use {
 	return u
 }
 
-// LargestIn is like Largest for the subtree or prefix of a quota, by the number of nodes or by the size of their data.
+// LargestIn is like Largest for the subtree or prefix of a quota, by the number of nodes or by the
+// size of their data.
 func (v *View) LargestIn(path string, byNodes bool, auth []op.Identity) room.Use {
 	unit, measure := "byte", func(_, bytes int64) int64 { return bytes }
 	if byNodes {

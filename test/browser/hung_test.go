@@ -168,7 +168,8 @@ func TestHungWork(t *testing.T) {
 	p.inspectBoth("hung-lock")
 }
 
-// TestJobResults: at each width, a row has its last run, its whole result, and the machine of a failure.
+// TestJobResults: at each width, a row has its last run, its whole result, and the machine of a
+// failure.
 func TestJobResults(t *testing.T) {
 	t.Parallel()
 	m := startLate(t, 3*time.Hour+12*time.Minute)

@@ -131,8 +131,8 @@ func (t *team) showsTeam(r spec.Rule) bool {
 	return slices.Contains(t.places[1:], place{r.Path, r.Prefix}) && namesAccount(r.ACL, t.name)
 }
 
-// isUnshared reports whether a rule is that of one of the team's prefixes, and grants others no more
-// than the rule of its directory does.
+// isUnshared reports whether a rule is that of one of the team's prefixes, and grants others no
+// more than the rule of its directory does.
 func (t *team) isUnshared(r spec.Rule) bool {
 	p := place{r.Path, r.Prefix}
 	return slices.Contains(t.places[1:], p) && !slices.ContainsFunc(r.ACL.Entries(), func(e op.ACL) bool {

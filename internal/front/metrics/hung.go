@@ -19,8 +19,8 @@ import (
 const failureCounts = 24 * time.Hour
 
 // hungMetrics are the gauges of jobs and items that hang or have failed. The alerts use ages, so
-// that a user with long jobs can change their thresholds. An age is that at the time of the reading:
-// the work may have ended before the survey's next round.
+// that a user with long jobs can change their thresholds. An age is that at the time of the
+// reading: the work may have ended before the survey's next round.
 type hungMetrics struct {
 	problems, overdue, taken *prometheus.Desc
 

@@ -13,7 +13,8 @@ import (
 // and the next one continues there. A fixed limit would never reach the last names, and reading
 // everything would let a large cluster's scrapes time out. It is safe for concurrent use.
 type survey[T any] struct {
-	// walk adds the nodes after a position to sum, and yields the position of each. "" is the start.
+	// walk adds the nodes after a position to sum, and yields the position of each. "" is the
+	// start.
 	walk func(v *fsm.View, after string, now time.Time, sum *T) iter.Seq[string]
 
 	mu       sync.Mutex

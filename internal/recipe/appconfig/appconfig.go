@@ -8,12 +8,13 @@
 //	/config/APP/.history/N            the same for the history, and the keys that were written directly
 //	/config/APP/.history/N/values     all values of this version
 //
-// and deletes the oldest versions above the limits: 100 versions, 4 MiB of values, or a quota. Each version has all
-// values, not only the changed ones. A version can therefore be read, compared and restored by itself, and deleting old versions is
-// cheap. The history is below the application's node, which has three advantages. A watch of /config/APP and its
-// children gets each commit as one transaction, without the nodes of the history. A quota of the application includes
-// the history, and the space of deleted versions is free for the new one. And deleting the application also deletes its
-// history.
+// and deletes the oldest versions above the limits: 100 versions, 4 MiB of values, or a quota. Each
+// version has all values, not only the changed ones. A version can therefore be read, compared and
+// restored by itself, and deleting old versions is cheap. The history is below the application's
+// node, which has three advantages. A watch of /config/APP and its children gets each commit as one
+// transaction, without the nodes of the history. A quota of the application includes the history,
+// and the space of deleted versions is free for the new one. And deleting the application also
+// deletes its history.
 //
 // Guarantees: the commits of an application are serialized. A reader sees a commit completely or not at all. A commit
 // that names the version on which it is based fails if there was another commit in the meantime. A rollback is a
