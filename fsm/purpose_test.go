@@ -106,7 +106,7 @@ func TestLargest(t *testing.T) {
 			"The largest part (0.2 MiB) is the delayed items of the queue q: workers get them only when they are due; raise the limit, " +
 				"or list them with coord queues show q, and delete some with coord queues cancel q ID"},
 		{[]string{"create /config/shop/.history/1 big=200000 parents=1"}, "The largest part (0.2 MiB) is the versions of the configuration shop: " +
-			"coord rm -R /config/shop/.history deletes them, and keeps the values"},
+			"unless you need a rollback, coord rm -R /config/shop/.history deletes them, and keeps the values"},
 		{[]string{"session=@a create /services/web/1 big=200000 kind=ephemeral parents=1"}, "The largest part (0.2 MiB) is the ephemeral nodes " +
 			"in /services/web: they end with their sessions; " + room.EndSessions},
 		{[]string{"create /secret big=200000 acl=r+digest:ann:h"}, room.Use{Path: op.Root}.String()},

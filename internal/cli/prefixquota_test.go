@@ -14,7 +14,7 @@ func TestPrefixQuotaAsTeam(t *testing.T) {
 	outputOf(t, "quotas set /queues/bank- --prefix --hard-count 100")
 
 	t.Setenv("COORD_TOKEN", shop)
-	if list := outputOf(t, "quotas ls"); !strings.Contains(list, "/queues/shop- (prefix)") || strings.Contains(list, "bank") {
+	if list := outputOf(t, "quotas ls"); !strings.Contains(list, "/queues/shop- ") || strings.Contains(list, "bank") {
 		t.Errorf("the team lists\n%s", list)
 	}
 	for _, line := range []string{"quotas rm /queues/shop- --prefix", "quotas set /queues/shop- --prefix --hard-count 200"} {
@@ -25,7 +25,7 @@ func TestPrefixQuotaAsTeam(t *testing.T) {
 }
 
 // TestVersionsGiveWayOnce: a repeated request gets the version of the first one, although that has
-// needed several attempts, and has deleted versions.
+// needed two attempts, and even if the configuration is gone.
 func TestVersionsGiveWayOnce(t *testing.T) {
 	runDrill(t, 1, nil, func(d *drill) {
 		for i := range 20 {
@@ -39,10 +39,44 @@ func TestVersionsGiveWayOnce(t *testing.T) {
 			if a.Code != 200 || (first != "" && a.Body.String() != first) {
 				t.Fatalf("status %d, %s; the first response was %s", a.Code, a.Body, first)
 			}
-			first = a.Body.String()
+			if first == "" {
+				first = a.Body.String()
+				d.shows(d.shell("coord config rollback shop-web"), "version 22")
+				d.must("coord rm -R /config/shop-web -y")
+			}
 		}
-		d.shows(d.shell("coord config rollback shop-web"), "version 22")
 	})
+}
+
+// TestRefusedChangeStaysRefused: its repetition must not overwrite later values.
+func TestRefusedChangeStaysRefused(t *testing.T) {
+	for _, versions := range []int{1, 3} { // without and with a second attempt
+		runDrill(t, 1, nil, func(d *drill) {
+			commit := func(times int) {
+				for i := range times {
+					d.must(fmt.Sprint("coord config set app n=", i))
+				}
+			}
+			stale := "coord config set app --idempotency-key k n=" + strings.Repeat("x", 2000)
+
+			commit(versions)
+			d.must("coord quotas set /config/app --hard-bytes 1500")
+			d.shows(d.shell(stale), "quota_exceeded")
+			d.must("coord quotas rm /config/app")
+			commit(10)
+			d.shows(d.shell(stale), "quota_exceeded")
+		})
+	}
+}
+
+func TestQuotaOfWriterWhoCantDelete(t *testing.T) {
+	_, shop := closeCluster(t)
+	outputOf(t, "rules set /config shop=crw")
+	as(t, shop, "config set app n=1", "config set app n=2")
+	outputOf(t, "quotas set /config/app --hard-bytes 1")
+
+	t.Setenv("COORD_TOKEN", shop)
+	expectParts(t, "config set app n=3", 1, "quota_exceeded")
 }
 
 func TestUndoChecksPrefixQuota(t *testing.T) {

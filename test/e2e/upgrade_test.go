@@ -73,7 +73,7 @@ func TestUpgrade(t *testing.T) {
 		t.Errorf("coord upgrade: %v\n%s", err, out)
 	}
 	c.sameState(int(fsm.MaxLevel))
-	expectOutput(t, 0, "/queues/shop- (prefix)", nil, append(setQuota, n[0].http)...)
+	expectOutput(t, 0, "(prefix)", nil, append(setQuota, n[0].http)...)
 	load.stop()
 	load.check(n[1])
 	c.sameState(int(fsm.MaxLevel))

@@ -54,10 +54,13 @@ func showQuotas(a *command.Invocation, answer *coord.Answer, list ...spec.QuotaU
 	}
 	rows := [][]string{{"PATH", "NODES", "SOFT", "HARD", "BYTES", "SOFT", "HARD", "STATE"}}
 	for _, q := range list {
-		state := room.StateOf(op.Quota(q.Quota), q.Nodes, q.Bytes)
+		state := room.StateOf(op.Quota(q.Quota), q.Nodes, q.Bytes).String()
+		if q.Prefix { // at the end, because scripts split a line at its spaces
+			state += " (prefix)"
+		}
 		rows = append(rows, []string{
-			quotaName(q.Path, q.Prefix), fmt.Sprint(q.Nodes), command.LimitCell(q.Quota.SoftCount), command.LimitCell(q.Quota.HardCount),
-			fmt.Sprint(q.Bytes), command.LimitCell(q.Quota.SoftBytes), command.LimitCell(q.Quota.HardBytes), state.String(),
+			q.Path, fmt.Sprint(q.Nodes), command.LimitCell(q.Quota.SoftCount), command.LimitCell(q.Quota.HardCount),
+			fmt.Sprint(q.Bytes), command.LimitCell(q.Quota.SoftBytes), command.LimitCell(q.Quota.HardBytes), state,
 		})
 	}
 	a.Out.Table(rows)

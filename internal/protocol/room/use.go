@@ -66,7 +66,7 @@ func (u Use) String() string {
 	case FailedItems:
 		what, step = "the failed items of the queue "+name, "coord queues drop "+name+" --all deletes them"
 	case Versions:
-		what, step = "the versions of the configuration "+name, "coord rm -R "+u.Path+"/.history deletes them, and keeps the values"
+		what, step = "the versions of the configuration "+name, "unless you need a rollback, coord rm -R "+u.Path+"/.history deletes them, and keeps the values"
 	case Recipe:
 		step = listRecipes(op.Parent(u.Path))
 	case Recipes:

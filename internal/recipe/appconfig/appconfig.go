@@ -282,8 +282,9 @@ func (s *Settings) History(ctx context.Context, app string, o op.ReadOptions) ([
 // keptVersion is a stored version.
 type keptVersion struct {
 	Version
-	path  string
-	bytes int64
+	path        string
+	bytes       int64 // of the values
+	recordBytes int64
 }
 
 // kept lists the stored versions, oldest first. All records fit into one response.
@@ -298,7 +299,7 @@ func (s *Settings) kept(ctx context.Context, dir string, o op.ReadOptions) ([]ke
 	var list []keptVersion
 	for _, n := range res.Nodes {
 		if v, bytes := parseRecord(n.Data, n.Stat.Ctime, n.Stat.Czxid); v.Number > 0 {
-			list = append(list, keptVersion{v, n.Path, bytes})
+			list = append(list, keptVersion{v, n.Path, bytes, int64(len(n.Data))})
 		}
 	}
 	return list, nil

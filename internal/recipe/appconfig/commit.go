@@ -28,7 +28,7 @@ type Change struct {
 	Fences  []op.Op            // checks that must hold
 
 	rolledBack int64
-	giveWay    int // number of old versions to delete, because a quota has refused the change
+	giveWay    bool // delete old versions, because a quota has refused the change
 }
 
 // Committed is the result of a commit.
@@ -63,12 +63,10 @@ func (s *Settings) commit(ctx context.Context, app string, x Change, complete fu
 		return slices.Concat(x.Fences, ops), err
 	}
 
-	// Old versions give way to a quota. The deletions are part of the commit, so one that fails all
-	// the same deletes nothing.
 	res, err := attempt.Do(ctx, s.conn, plan)
-	for errors.Is(err, &op.Error{Code: op.QuotaExceeded}) && x.giveWay < s.expendable(c) {
-		x.giveWay = max(1, 2*x.giveWay)
-		res, err = attempt.Do(ctx, s.conn, plan)
+	if refusal, ok := errors.AsType[*op.Error](err); ok && refusal.Code == op.QuotaExceeded && c != nil {
+		x.giveWay = true
+		res, err = s.giveWay(ctx, refusal, c, plan)
 	}
 	if err != nil {
 		return Committed{}, err
@@ -82,15 +80,28 @@ func (s *Settings) commit(ctx context.Context, app string, x Change, complete fu
 	return Committed{versionOf(done.Data, done.Stat), tag, res.Zxid}, nil
 }
 
-// expendable returns an upper bound for the number of versions that can give way to a quota. The
-// number of stored ones wouldn't do: a repeated request must replay each attempt of the first one,
-// which has deleted some.
-func (s *Settings) expendable(c *current) int {
-	// Members of release 0.10 would answer a repetition with the refusal of the first attempt.
-	if r, ok := s.conn.(attempt.Repeating); ok && r.Repeating() && r.StateVersion() < stateversion.VersionsGiveWay {
-		return 0
+// giveWay makes the second and last attempt of a commit that a quota has refused. Its plan deletes
+// old versions in the same transaction, so a commit that fails again deletes nothing. c is what the
+// first attempt has read.
+func (s *Settings) giveWay(ctx context.Context, refusal *op.Error, c *current, plan func() ([]op.Op, error)) (*op.Result, error) {
+	r, _ := s.conn.(attempt.Repeating)
+	switch repeats := attempt.Repeats(s.conn); {
+	// Members of release 0.10 would answer a repetition with the refusal, although it was applied.
+	case repeats && r.StateVersion() < stateversion.VersionsGiveWay:
+		return nil, refusal
+	// The refusal is that of an earlier request with this key. Fetch the result of its second
+	// attempt, if it has made one. A new attempt could overwrite later values.
+	case repeats && refusal.Zxid <= c.Zxid:
+		plan = func() ([]op.Op, error) { return nil, attempt.Refuse(refusal) }
+	case c.Number < 2:
+		return nil, refusal
 	}
-	return int(min(c.Number, KeptCount)) - 1
+
+	res, err := attempt.Do(ctx, s.conn, plan)
+	if errors.Is(err, &op.Error{Code: op.Denied}) { // the caller may not delete
+		return nil, refusal
+	}
+	return res, err
 }
 
 func (x *Change) check() error {
@@ -386,7 +397,13 @@ func (p *plan) all(x Change, inherited Inherited) []op.Op {
 		Inherited
 	}{rec, inherited})
 
-	ops := append(p.forget(rec.Bytes, x.giveWay), p.app(marshal(rec)))
+	app := marshal(rec)
+	var room amount
+	if x.giveWay {
+		room = p.growth(len(app) + len(inHistory) + len(values))
+	}
+
+	ops := append(p.forget(rec.Bytes, room), p.app(app))
 	if !p.now.has {
 		// Recognised by treefile/recognise.go.
 		ops = append(ops, &op.Create{Path: historyOf(p.dir)})
@@ -418,22 +435,46 @@ func (p *plan) app(data []byte) op.Op {
 // cond returns the condition that nobody has committed a change in the meantime.
 func (c *current) cond() op.Cond { return op.Cond{Version: c.Node.Version, Mzxid: c.Node.Mzxid} }
 
-// forget deletes the oldest versions, so that a new one with this size fits into the limits.
-// It deletes at least giveWay of them, but for that never the newest, which a rollback needs.
-func (p *plan) forget(bytes int64, giveWay int) []op.Op {
-	giveWay = min(giveWay, len(p.kept)-1)
+// amount is the size of nodes as a quota counts it.
+type amount struct{ nodes, bytes int64 }
+
+// versionNodes is the number of nodes of a version in the history.
+const versionNodes = 2
+
+// growth returns what the commit adds, if its records have that many bytes. No quota refuses a
+// transaction that frees as much. The refusal can't tell how much less would do: it has the numbers
+// of only one operation, and none if the caller may not read the quota.
+func (p *plan) growth(records int) amount {
+	size := func(values map[string]string) (bytes int) {
+		for _, value := range values {
+			bytes += len(value)
+		}
+		return bytes
+	}
+	return amount{
+		nodes: int64(versionNodes + len(p.values) - len(p.now.Values)),
+		bytes: int64(records + size(p.values) - size(p.now.Values) - int(p.now.Node.DataLength)),
+	}
+}
+
+// forget deletes the oldest versions, so that a new one with this size fits into the limits. It
+// also deletes as many as free that much room, except the newest, which a rollback needs.
+func (p *plan) forget(bytes int64, room amount) []op.Op {
 	count := len(p.kept) + 1
 	for _, k := range p.kept {
 		bytes += k.bytes
 	}
+
 	var ops []op.Op
-	for _, k := range p.kept {
-		if count <= KeptCount && bytes <= KeptBytes && len(ops) >= giveWay {
+	for i, k := range p.kept {
+		givesWay := (room.nodes > 0 || room.bytes > 0) && i < len(p.kept)-1
+		if count <= KeptCount && bytes <= KeptBytes && !givesWay {
 			break
 		}
 		ops = append(ops, &op.Delete{Path: k.path, If: op.Always, Recursive: true})
 		count--
 		bytes -= k.bytes
+		room = amount{room.nodes - versionNodes, room.bytes - k.bytes - k.recordBytes}
 	}
 	return ops
 }
