@@ -20,6 +20,7 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cluster/member"
+	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/watch"
@@ -125,7 +126,9 @@ func TestTeamsInterrupted(t *testing.T) {
 		}
 
 		as(t, token, "queues push shop-jobs a", "set /shop/key value", "leases grant --ttl 1h")
-		outputOf(t, "rules set /queues/shop- --prefix shop=write bank=write")
+		for _, dir := range rulekey.RecipeDirs {
+			outputOf(t, "rules set /"+dir+"/shop- --prefix shop=write bank=write")
+		}
 		_, cutRemoval := interrupted(t, "teams rm shop -y", n)
 		execute(t.Context(), "", "teams", "rm", "shop", "-y") // it finds no team if the last write has arrived
 		if got := teamParts(t) + outputOf(t, "ls -R /"); !strings.HasPrefix(got, without) || strings.Contains(got, "shop") {
@@ -133,6 +136,18 @@ func TestTeamsInterrupted(t *testing.T) {
 		}
 		more = cutAdd || cutRemoval
 	}
+}
+
+// TestTeamsSpareOthersData: a grant on a prefix doesn't make its account the owner of that name.
+func TestTeamsSpareOthersData(t *testing.T) {
+	secure(t, startMember(t))
+	outputOf(t, "accounts add search")
+	outputOf(t, "accounts add core")
+	outputOf(t, "rules set /services/search- --prefix core=write search=read")
+	outputOf(t, "set -p /search/secret x")
+
+	expectParts(t, "teams add search", 4, "the name is in use")
+	expectParts(t, "teams rm search -y", 3, "there is no such team")
 }
 
 func TestTeamsRemoveLargeData(t *testing.T) {
@@ -219,7 +234,7 @@ func TestTeamsWarnOfMaxData(t *testing.T) {
 	if r := succeed(t, "", "teams", "add", "shop", "-q"); r.err != "" {
 		t.Errorf("the first team fits, but add says: %s", r.err)
 	}
-	expectParts(t, "teams add bank -q", 0, "the quotas of 2 teams allow about 221 MiB, but max-data is 200 MiB")
+	expectParts(t, "teams add bank -q", 0, "the quotas of 2 teams allow about 237 MiB, but max-data is 200 MiB")
 }
 
 func TestTeamsCantBench(t *testing.T) {

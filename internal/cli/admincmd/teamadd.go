@@ -89,10 +89,8 @@ func (s *teamSetup) check(ctx context.Context) (err error) {
 			"choose another name, or set its rules and quotas one by one")
 	}
 
-	s.existed = slices.ContainsFunc(s.places, func(p place) bool {
-		r := s.rule(p)
-		return r != nil && namesAccount(r.ACL, s.name)
-	})
+	// The rule of the subtree is the first that a team gets. Any other may be a grant by the owner.
+	s.existed = s.writes(s.rule(s.places[0]))
 	if s.existed {
 		return nil
 	}
@@ -122,16 +120,12 @@ func (s *teamSetup) checkUnused(ctx context.Context) error {
 	if s.account == nil {
 		first = "add the account " + s.name + ", let it write to /" + s.name
 	}
-	acl := s.firstGrants()
+	acl := s.ownGrant()
 	if r := s.rule(s.places[0]); r != nil {
 		acl = append(acl, r.ACL...)
 	}
 	return s.refusal("add", "the name is in use, but not by a team: "+some(used, 5),
 		fmt.Sprintf("choose another name; or, if all that is the team's, %s, and add the team again: coord rules set /%s %s", first, s.name, grants(acl)))
-}
-
-func (s *teamSetup) firstGrants() spec.ACL {
-	return spec.ACL{{Scheme: "user", ID: s.name, Perms: namedRights["write"]}}
 }
 
 // complete makes the token last, so a failed run has none to lose, and no program can use a team
@@ -159,14 +153,14 @@ func (s *teamSetup) addRules(ctx context.Context) error {
 
 	for _, p := range s.places {
 		if r := s.rule(p); r != nil {
-			if write, _ := namedRights["write"].Parse(); write&^granted(r.ACL, op.ACL{Scheme: "user", ID: s.name}) != 0 {
+			if !s.writes(r) {
 				s.a.Warn("%s may not write to %s; its rule stays as it is: %s", s.name, p, grants(r.ACL))
 			}
 			continue
 		}
 
 		kept := s.dirGrants(p)
-		in := &spec.RuleSettings{NodePath: spec.NodePath{Path: p.Path}, Prefix: p.Prefix, ACL: append(s.firstGrants(), kept...)}
+		in := &spec.RuleSettings{NodePath: spec.NodePath{Path: p.Path}, Prefix: p.Prefix, ACL: append(s.ownGrant(), kept...)}
 		r, _, err := command.Ask(ctx, s.a, spec.PutRule, in)
 		if err != nil {
 			return err

@@ -42,7 +42,7 @@ func quotasOf(name string) (all []teamQuota) {
 		}
 	}
 	add(50_000, 16*mib, "/queues")
-	add(20_000, 8*mib, "/config")
+	add(20_000, 16*mib, "/config")
 	add(20_000, 4*mib, "/once")
 	add(10_000, 1*mib, "/counters", "/fences", "/barriers", "/latches")
 	return all

@@ -93,8 +93,8 @@ func planRemoval(ctx context.Context, t *team) (*teamRemoval, error) {
 	}
 
 	// The rules by which a second run finds the team go last.
-	last := slices.DeleteFunc(slices.Clone(r.Rules), func(rule spec.Rule) bool { return !t.isUnshared(rule) })
-	r.Rules = append(slices.DeleteFunc(r.Rules, t.isUnshared), last...)
+	last := slices.DeleteFunc(slices.Clone(r.Rules), func(rule spec.Rule) bool { return !t.showsTeam(rule) })
+	r.Rules = append(slices.DeleteFunc(r.Rules, t.showsTeam), last...)
 
 	who, _, err := command.Ask(ctx, t.a, spec.WhoAmI, &spec.None{})
 	if err != nil {
@@ -128,7 +128,7 @@ func (t *team) showsTeam(r spec.Rule) bool {
 	if t.account == nil {
 		return t.isUnshared(r)
 	}
-	return slices.Contains(t.places[1:], place{r.Path, r.Prefix}) && namesAccount(r.ACL, t.name)
+	return slices.Contains(t.places[1:], place{r.Path, r.Prefix}) && t.writes(&r)
 }
 
 // isUnshared reports whether a rule is that of one of the team's prefixes, and grants others no
@@ -219,6 +219,13 @@ func (r *teamRemoval) warn() {
 // rules above them then apply to whatever is left.
 func (r *teamRemoval) run(ctx context.Context) error {
 	r.a.Progress("removing the team %s", r.name)
+	if last := r.Rules[len(r.Rules)-1]; !r.isUnshared(last) { // a second run must find it without the account
+		in := &spec.RuleSettings{NodePath: spec.NodePath{Path: last.Path}, Prefix: true, ACL: r.ownGrant()}
+		if _, _, err := command.Ask(ctx, r.a, spec.PutRule, in); err != nil {
+			return err
+		}
+	}
+
 	if err := remove(ctx, r.a, spec.DeleteAccount, &spec.AccountName{Account: r.name}); err != nil {
 		return err
 	}

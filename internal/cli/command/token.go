@@ -20,8 +20,16 @@ func envToken() string { return strings.Trim(os.Getenv("COORD_TOKEN"), " \t\r\n\
 func TokenIn(raw []byte) (string, error) {
 	text, err := userfile.Text(raw)
 	text = strings.TrimSpace(text)
-	if err == nil && !spec.IsToken(text) {
-		err = fmt.Errorf("it must contain only a token: %s", spec.TokenForm)
+	if err != nil || spec.IsToken(text) {
+		return text, err
+	}
+
+	err = fmt.Errorf("it must contain only a token: %s", spec.TokenForm)
+	switch words := strings.Fields(text); {
+	case len(words) == 0:
+		err = fmt.Errorf("it is empty, and %w", err)
+	case len(words) > 1 && spec.IsToken(words[0]) && spec.IsToken(words[1]):
+		err = fmt.Errorf("it has several tokens, and %w", err)
 	}
 	return text, err
 }
