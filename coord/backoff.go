@@ -38,15 +38,20 @@ type rest struct {
 	share    float64   // of the longest pause; random
 	ended    time.Time // of the previous pause
 	overRate *op.Error // the last refusal, if the rate was its reason
-	wasRate  bool      // the same for the previous pause
+	most     int       // refusals that count while the member serves others; 0 for all
 }
 
 func (r *rest) refuse(err *op.Error) {
 	r.active = true
 	r.refusals++
-	r.overRate = nil
-	if err.Code == op.RateLimited {
-		r.overRate = err
+
+	switch {
+	case err.Code != op.RateLimited:
+		r.overRate, r.most = nil, 0
+	case err.Limit == 0:
+		r.overRate, r.most = err, 1
+	default: // more frequent attempts of large writes would fill the connection
+		r.overRate, r.most = err, 3
 	}
 }
 
@@ -67,16 +72,16 @@ func (r *rest) advance(now time.Time, float func() float64, until func(time.Time
 		until(end)
 		return
 	}
-	*r = rest{refusals: r.refusals, ended: now, wasRate: r.overRate != nil}
+	*r = rest{refusals: r.refusals, ended: now, most: r.most}
 }
 
 // served keeps the pauses for a rate short while the member responds to anything else. It isn't
-// overloaded then, and the rate goes to those clients of an account that try most often. That
-// leaves out limitedLane: its large writes would fill the connection, and results expire slowly.
+// overloaded then, and the rate goes to those clients of an account that try most often. So
+// clients and sessions must have the same pauses, or one kind would starve the other.
 func (r *rests) served() {
-	for _, r := range []*rest{&r.ordered, &r.free} {
-		if r.overRate != nil || (r.wasRate && !r.active) {
-			r.refusals = min(r.refusals, 1)
+	for _, r := range []*rest{&r.ordered, &r.free, &r.limited} {
+		if r.most > 0 {
+			r.refusals = min(r.refusals, r.most)
 		}
 	}
 }

@@ -140,8 +140,7 @@ func TestRefusedCallEndsWithEngine(t *testing.T) {
 	})
 }
 
-// TestByteRateKeepsTurns: small writes don't make a refused large one try more often, and a new
-// large one doesn't take its turn.
+// TestByteRateKeepsTurns: a new large write doesn't take the turn of a refused one.
 func TestByteRateKeepsTurns(t *testing.T) {
 	runCrowded(t, 10, nil, func(x *crowded) {
 		ctx, large := x.t.Context(), make([]byte, room.LargeWrite+1)
@@ -151,18 +150,40 @@ func TestByteRateKeepsTurns(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 			must(x.c.Create(ctx, "/small", nil))(x.t)
 		}
-		x.set(func() {
-			if x.refusals > 30 {
-				x.t.Errorf("the large write was tried %d times, want at most 30", x.refusals)
-			}
-			x.busyFor = ""
-		})
+		x.set(func() { x.busyFor = "" })
 
 		must(x.c.Create(ctx, "/later", large))(x.t)
 		if got, want := x.paths()[100:], []string{"/busy", "/later"}; !slices.Equal(got, want) {
 			x.t.Errorf("the large writes were applied as %q, want %q", got, want)
 		}
 	})
+}
+
+// TestByteRateIsShared: it goes to those who try most often, so clients and sessions must try
+// alike.
+func TestByteRateIsShared(t *testing.T) {
+	for _, session := range []bool{false, true} {
+		runCrowded(t, 10, nil, func(x *crowded) {
+			ctx, at := x.t.Context(), x.c.tree
+			if session {
+				at = must(x.c.Session(ctx))(x.t).tree
+			}
+
+			x.set(func() { x.busyFor, x.busyWith = "/busy", &op.Error{Code: op.RateLimited, Limit: 1} })
+			go at.Create(ctx, "/busy", make([]byte, room.LargeWrite+1))
+			for range 500 {
+				time.Sleep(20 * time.Millisecond)
+				must(at.Exists(ctx, "/"))(x.t)
+			}
+
+			x.set(func() {
+				if x.refusals < 60 || x.refusals > 150 {
+					x.t.Errorf("session=%t: %d attempts in 10 s, want about 100", session, x.refusals)
+				}
+				x.busyFor = ""
+			})
+		})
+	}
 }
 
 // TestTimeoutNamesItsOwnReason: a connection error is no reason once a member serves again.
