@@ -870,6 +870,8 @@ var Transport = class {
   root = new Scope();
   member = 0;
   // index of the endpoint in use
+  leftLease = false;
+  // some lease couldn't be closed, and may still count for a limit
   reached = false;
   // some member has responded, so the settings are right
   #pools;
@@ -1099,6 +1101,7 @@ var Lease = class extends Scope {
       await this.delete(end).catch(ignoring(...ENDED));
       this.exists = false;
     } catch (error) {
+      this.transport.leftLease = true;
       this.transport.settings.warn(`a lease is left to expire: ${ours(error).message}`);
     }
   }
@@ -1297,21 +1300,23 @@ var LimitWait = class {
     __name(this, "LimitWait");
   }
   spent = 0;
-  #settings;
-  #allowed;
-  /** @param {import("./settings.js").Settings} settings */
-  constructor(settings) {
-    this.#settings = settings;
-    this.#allowed = settings.timeout;
+  #transport;
+  #outage = false;
+  /** @param {Transport} transport */
+  constructor(transport) {
+    this.#transport = transport;
   }
   /** Takes note of a failed attempt, and returns the time that is left. @param {CoordError} error */
   leftAfter(error) {
-    if (atLimit(error)) return this.#allowed - this.spent;
-    const { timeout, sessionTtl } = this.#settings;
+    const { settings, leftLease } = this.#transport;
+    if (atLimit(error)) {
+      const extra = this.#outage || leftLease ? settings.sessionTtl : 0;
+      return settings.timeout + extra - this.spent;
+    }
     if (error.code === "lock_held") {
-      [this.#allowed, this.spent] = [timeout, 0];
+      [this.#outage, this.spent] = [false, 0];
     } else if (![...TAKEN, "rate_limited"].includes(error.code)) {
-      this.#allowed = timeout + sessionTtl;
+      this.#outage = true;
     }
     return Infinity;
   }
@@ -1656,7 +1661,7 @@ async function hold(holder, check, use, wait = Infinity, spares = void 0) {
   spares?.lend(holder);
   const { settings } = holder.transport;
   const endlessLock = spares && wait === Infinity;
-  const held = await holder.acquire(wait, endlessLock ? new LimitWait(settings) : void 0);
+  const held = await holder.acquire(wait, endlessLock ? new LimitWait(holder.transport) : void 0);
   const { grant } = held;
   held.fence = `${check.op === "term" ? "term:" : ""}${escapeName(check.dir)}=${grant.token}`;
   fences.set(grant, { held, requests: holder.requests });
@@ -2108,7 +2113,7 @@ var openLeases = /* @__PURE__ */ new Set();
 function closeOpenLeases() {
   for (const lease of openLeases) {
     lease.deadline(RELEASE_LIMIT);
-    void lease.close();
+    lease.close().catch((error) => lease.transport.settings.warn(`a lease is left to expire: ${error}`));
   }
 }
 __name(closeOpenLeases, "closeOpenLeases");

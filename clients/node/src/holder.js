@@ -24,25 +24,27 @@ const ROUND = 100; // with less time, an attempt may only get to a member that i
  */
 export class LimitWait {
   spent = 0;
-  #settings;
-  #allowed;
+  #transport;
+  #outage = false;
 
-  /** @param {import("./settings.js").Settings} settings */
-  constructor(settings) {
-    this.#settings = settings;
-    this.#allowed = settings.timeout;
+  /** @param {Transport} transport */
+  constructor(transport) {
+    this.#transport = transport;
   }
 
   /** Takes note of a failed attempt, and returns the time that is left. @param {CoordError} error */
   leftAfter(error) {
-    if (atLimit(error)) return this.#allowed - this.spent;
-
-    const { timeout, sessionTtl } = this.#settings;
-    if (error.code === "lock_held") {
-      [this.#allowed, this.spent] = [timeout, 0]; // it has been in line
-    } else if (![...TAKEN, "rate_limited"].includes(error.code)) {
+    const { settings, leftLease } = this.#transport;
+    if (atLimit(error)) {
       // The leases that an outage has left behind fill the account until they expire.
-      this.#allowed = timeout + sessionTtl;
+      const extra = this.#outage || leftLease ? settings.sessionTtl : 0;
+      return settings.timeout + extra - this.spent;
+    }
+
+    if (error.code === "lock_held") {
+      [this.#outage, this.spent] = [false, 0]; // it has been in line
+    } else if (![...TAKEN, "rate_limited"].includes(error.code)) {
+      this.#outage = true;
     }
     return Infinity;
   }

@@ -73,6 +73,7 @@ export class Lease extends Scope {
       await this.delete(end).catch(ignoring(...ENDED));
       this.exists = false;
     } catch (error) {
+      this.transport.leftLease = true;
       this.transport.settings.warn(`a lease is left to expire: ${ours(error).message}`);
     }
   }

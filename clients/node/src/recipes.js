@@ -29,7 +29,7 @@ export async function hold(holder, check, use, wait = Infinity, spares = undefin
 
   const { settings } = holder.transport;
   const endlessLock = spares && wait === Infinity;
-  const held = await holder.acquire(wait, endlessLock ? new LimitWait(settings) : undefined);
+  const held = await holder.acquire(wait, endlessLock ? new LimitWait(holder.transport) : undefined);
   const { grant } = held;
   held.fence = `${check.op === "term" ? "term:" : ""}${escapeName(check.dir)}=${grant.token}`;
   fences.set(grant, { held, requests: holder.requests });

@@ -34,6 +34,7 @@ const FIRST_REFRESH = 500; // a short script needs no other address, and a looku
 export class Transport {
   root = new Scope();
   member = 0; // index of the endpoint in use
+  leftLease = false; // some lease couldn't be closed, and may still count for a limit
   reached = false; // some member has responded, so the settings are right
   #pools;
   #refreshAt = 0;

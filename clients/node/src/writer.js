@@ -24,7 +24,9 @@ const openLeases = new Set();
 function closeOpenLeases() {
   for (const lease of openLeases) {
     lease.deadline(RELEASE_LIMIT);
-    void lease.close();
+
+    // The program has finished, so even a foreign error, as of a test's mock, must not fail it.
+    lease.close().catch((error) => lease.transport.settings.warn(`a lease is left to expire: ${error}`));
   }
 }
 

@@ -92,6 +92,17 @@ for (const [name, respond, options] of [
   });
 }
 
+test("a lock outlasts a lease that its client couldn't close", async () => {
+  let began = Infinity;
+  const { client } = fake((route) => {
+    if (route === RELEASE) return down();
+    return route === OPEN && time >= began && time < began + 20_000 ? LIMIT : null;
+  });
+  await client.lock("a", nothing);
+  began = time;
+  await client.lock("a", nothing);
+});
+
 test("a member that is down doesn't keep a refused lock waiting", async () => {
   const { client } = fake((route, { host }) => {
     if (route !== LOCK) return null;

@@ -35,19 +35,21 @@ class LimitWait:
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
-        self._allowed = transport.timeout
+        self._outage = False
         self.spent = 0.0
 
     def end_after(self, error: CoordError) -> float:
         """Takes note of a failed attempt, and returns when to give up."""
+        transport = self._transport
         if error._at_limit:
-            return time.monotonic() + self._allowed - self.spent
+            # The leases that an outage has left behind fill the account until they expire.
+            extra = transport.session_ttl if self._outage or transport.left_lease else 0
+            return time.monotonic() + transport.timeout + extra - self.spent
 
         if error.code == "lock_held":  # it has been in line
-            self._allowed, self.spent = self._transport.timeout, 0.0
+            self._outage, self.spent = False, 0.0
         elif error.code not in (*TAKEN, "rate_limited"):
-            # The leases that an outage has left behind fill the account until they expire.
-            self._allowed = self._transport.timeout + self._transport.session_ttl
+            self._outage = True
         return math.inf
 
 

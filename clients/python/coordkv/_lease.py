@@ -58,7 +58,7 @@ class Lease(Scope):
             self._before_release(end)
         except CoordError as error:
             if error._temporary:  # a later release can still do both
-                log.warning("coord: a lease is left to expire: %s", error._summary)
+                self._leave_to_expire(error)
                 return
             if error.code not in (*ENDED, "no_node"):
                 log.warning("coord: a job counts as unfinished: %s", error._summary)
@@ -67,9 +67,13 @@ class Lease(Scope):
             self._call(Request("DELETE", self.path), end)
         except CoordError as error:
             if error.code not in ENDED:
-                log.warning("coord: a lease is left to expire: %s", error._summary)
+                self._leave_to_expire(error)
                 return
         self.released = True
+
+    def _leave_to_expire(self, error: CoordError) -> None:
+        self.transport.left_lease = True
+        log.warning("coord: a lease is left to expire: %s", error._summary)
 
     def _before_release(self, end: float) -> None:
         """Sends what must arrive while the lease exists."""

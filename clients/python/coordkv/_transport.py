@@ -54,6 +54,7 @@ class Transport:
         self.lasting = Scope()  # never cancelled: for releases, and writes whose outcome matters
         self.closing_since: float | None = None
         self.exiting = False  # nothing would close a new lease, and soon no thread can start
+        self.left_lease = False  # some lease couldn't be closed, and may still count for a limit
         self.member = 0  # index of the endpoint in use
         self.reached = False  # some member has responded, so the settings are right
         self.served_at = 0.0  # when a request last had a final response

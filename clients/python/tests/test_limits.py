@@ -6,6 +6,8 @@ from unittest import mock
 import coordkv
 from coordkv import aio
 from coordkv._errors import unreachable
+from coordkv._lease import Lease
+from coordkv._scope import Scope
 from coordkv._transport import Request
 
 from .fake import FakeCluster
@@ -113,6 +115,14 @@ class LimitsTest(FakeCluster):
         ]:
             self.assertEqual(self.pauses_of_lock("/v1/locks", errors), (None, len(errors)))
         self.assertEqual(self.pauses_of_lock("/v1/locks", [limit] * 20, wait=30), (None, 20))
+
+    def test_lock_outlasts_a_lease_that_its_client_could_not_close(self):
+        self.failures = {"/v1/leases/1": iter([coordkv.CoordError("internal", "")])}
+        with self.assertLogs("coordkv"):
+            lease = Lease(self.client._where()[0], Scope(), 15, 0)
+            lease.release(0)
+        errors = [self.refusal(limit=1)] * 20
+        self.assertEqual(self.pauses_of_lock("/v1/leases", errors), (None, 20))
 
     def test_member_that_is_down_does_not_keep_a_refused_lock_waiting(self):
         self.client._where()[0].session_ttl = 5
