@@ -25,7 +25,7 @@ func TestPrefixQuotaAsTeam(t *testing.T) {
 }
 
 // TestVersionsGiveWayOnce: a repeated request gets the version of the first one, although that has
-// needed two attempts, and even if the configuration is gone.
+// needed further attempts, and even if the configuration is gone.
 func TestVersionsGiveWayOnce(t *testing.T) {
 	runDrill(t, 1, nil, func(d *drill) {
 		for i := range 20 {
@@ -50,7 +50,7 @@ func TestVersionsGiveWayOnce(t *testing.T) {
 
 // TestRefusedChangeStaysRefused: its repetition must not overwrite later values.
 func TestRefusedChangeStaysRefused(t *testing.T) {
-	for _, versions := range []int{1, 3} { // without and with a second attempt
+	for _, versions := range []int{1, 3} { // without and with further attempts
 		runDrill(t, 1, nil, func(d *drill) {
 			commit := func(times int) {
 				for i := range times {
@@ -67,6 +67,18 @@ func TestRefusedChangeStaysRefused(t *testing.T) {
 			d.shows(d.shell(stale), "quota_exceeded")
 		})
 	}
+}
+
+// TestVersionsGiveWayForOneUnit: a quota of nodes doesn't make a large value cost the history.
+func TestVersionsGiveWayForOneUnit(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		for i := range 10 {
+			d.must(fmt.Sprint("coord config set app n=", i))
+		}
+		d.must("coord quotas set /config/app --hard-count 25")
+		d.must("coord config set app large=" + strings.Repeat("x", 4000))
+		d.must("coord config rollback app 3")
+	})
 }
 
 func TestQuotaOfWriterWhoCantDelete(t *testing.T) {

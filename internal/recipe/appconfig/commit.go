@@ -28,8 +28,17 @@ type Change struct {
 	Fences  []op.Op            // checks that must hold
 
 	rolledBack int64
-	giveWay    bool // delete old versions, because a quota has refused the change
+	giveWay    units // in which old versions must make up for the change, because a quota has refused it
 }
+
+// units says in how many of a quota's two units, nodes and bytes, a commit must not grow. A refusal
+// doesn't tell which one is short.
+type units int
+
+const (
+	eitherUnit units = iota + 1
+	bothUnits
+)
 
 // Committed is the result of a commit.
 type Committed struct {
@@ -64,8 +73,9 @@ func (s *Settings) commit(ctx context.Context, app string, x Change, complete fu
 	}
 
 	res, err := attempt.Do(ctx, s.conn, plan)
-	if refusal, ok := errors.AsType[*op.Error](err); ok && refusal.Code == op.QuotaExceeded && c != nil {
-		x.giveWay = true
+	for x.giveWay < bothUnits && c != nil && errors.Is(err, &op.Error{Code: op.QuotaExceeded}) {
+		refusal, _ := errors.AsType[*op.Error](err)
+		x.giveWay++
 		res, err = s.giveWay(ctx, refusal, c, plan)
 	}
 	if err != nil {
@@ -80,16 +90,16 @@ func (s *Settings) commit(ctx context.Context, app string, x Change, complete fu
 	return Committed{versionOf(done.Data, done.Stat), tag, res.Zxid}, nil
 }
 
-// giveWay makes the second and last attempt of a commit that a quota has refused. Its plan deletes
-// old versions in the same transaction, so a commit that fails again deletes nothing. c is what the
-// first attempt has read.
+// giveWay makes a further attempt of a commit that a quota has refused. Its plan deletes old
+// versions in the same transaction, so a commit that fails again deletes nothing. c is what the
+// refused attempt has read.
 func (s *Settings) giveWay(ctx context.Context, refusal *op.Error, c *current, plan func() ([]op.Op, error)) (*op.Result, error) {
 	r, _ := s.conn.(attempt.Repeating)
 	switch repeats := attempt.Repeats(s.conn); {
 	// Members of release 0.10 would answer a repetition with the refusal, although it was applied.
 	case repeats && r.StateVersion() < stateversion.VersionsGiveWay:
 		return nil, refusal
-	// The refusal is that of an earlier request with this key. Fetch the result of its second
+	// The refusal is that of an earlier request with this key. Fetch the result of its next
 	// attempt, if it has made one. A new attempt could overwrite later values.
 	case repeats && refusal.Zxid <= c.Zxid:
 		plan = func() ([]op.Op, error) { return nil, attempt.Refuse(refusal) }
@@ -398,12 +408,8 @@ func (p *plan) all(x Change, inherited Inherited) []op.Op {
 	}{rec, inherited})
 
 	app := marshal(rec)
-	var room amount
-	if x.giveWay {
-		room = p.growth(len(app) + len(inHistory) + len(values))
-	}
-
-	ops := append(p.forget(rec.Bytes, room), p.app(app))
+	growth := p.growth(len(app) + len(inHistory) + len(values))
+	ops := append(p.forget(rec.Bytes, growth, x.giveWay), p.app(app))
 	if !p.now.has {
 		// Recognised by treefile/recognise.go.
 		ops = append(ops, &op.Create{Path: historyOf(p.dir)})
@@ -438,6 +444,14 @@ func (c *current) cond() op.Cond { return op.Cond{Version: c.Node.Version, Mzxid
 // amount is the size of nodes as a quota counts it.
 type amount struct{ nodes, bytes int64 }
 
+// needs reports whether more must be deleted to make up for this growth in these units.
+func (a amount) needs(u units) bool {
+	if u == eitherUnit {
+		return a.nodes > 0 && a.bytes > 0
+	}
+	return u == bothUnits && (a.nodes > 0 || a.bytes > 0)
+}
+
 // versionNodes is the number of nodes of a version in the history.
 const versionNodes = 2
 
@@ -458,8 +472,9 @@ func (p *plan) growth(records int) amount {
 }
 
 // forget deletes the oldest versions, so that a new one with this size fits into the limits. It
-// also deletes as many as free that much room, except the newest, which a rollback needs.
-func (p *plan) forget(bytes int64, room amount) []op.Op {
+// also deletes as many as make up for the growth in these units, except the newest, which a
+// rollback needs.
+func (p *plan) forget(bytes int64, growth amount, giveWay units) []op.Op {
 	count := len(p.kept) + 1
 	for _, k := range p.kept {
 		bytes += k.bytes
@@ -467,14 +482,14 @@ func (p *plan) forget(bytes int64, room amount) []op.Op {
 
 	var ops []op.Op
 	for i, k := range p.kept {
-		givesWay := (room.nodes > 0 || room.bytes > 0) && i < len(p.kept)-1
+		givesWay := growth.needs(giveWay) && i < len(p.kept)-1
 		if count <= KeptCount && bytes <= KeptBytes && !givesWay {
 			break
 		}
 		ops = append(ops, &op.Delete{Path: k.path, If: op.Always, Recursive: true})
 		count--
 		bytes -= k.bytes
-		room = amount{room.nodes - versionNodes, room.bytes - k.bytes - k.recordBytes}
+		growth = amount{growth.nodes - versionNodes, growth.bytes - k.bytes - k.recordBytes}
 	}
 	return ops
 }
