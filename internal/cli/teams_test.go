@@ -148,6 +148,27 @@ func TestTeamsSpareOthersData(t *testing.T) {
 
 	expectParts(t, "teams add search", 4, "the name is in use")
 	expectParts(t, "teams rm search -y", 3, "there is no such team")
+
+	outputOf(t, "rules set /queues/search- --prefix core=write search=write")
+	expectParts(t, "teams rm search -y", 3, "there is no such team")
+
+	outputOf(t, "rules set /config core=write")
+	outputOf(t, "rules set /config/app- --prefix core=write")
+	expectParts(t, "teams rm app -y", 3, "there is no such team")
+
+	outputOf(t, "config set search-db password=x")
+	outputOf(t, "rules set /search core=write search=write")
+	expectParts(t, "teams add search", 0, "search gets the permission to write to /config/search-db")
+}
+
+func TestTeamsRemoveFrozenTeam(t *testing.T) {
+	secure(t, startMember(t))
+	outputOf(t, "teams add shop")
+	outputOf(t, "rules set /shop shop=read")
+	for _, dir := range rulekey.RecipeDirs {
+		outputOf(t, "rules set /"+dir+"/shop- --prefix shop=read")
+	}
+	expectParts(t, "teams rm shop -y", 0, "the team shop is removed")
 }
 
 func TestTeamsRemoveLargeData(t *testing.T) {

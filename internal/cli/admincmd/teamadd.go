@@ -159,6 +159,10 @@ func (s *teamSetup) addRules(ctx context.Context) error {
 			continue
 		}
 
+		if err := s.warnOfGains(ctx, p); err != nil {
+			return err
+		}
+
 		kept := s.dirGrants(p)
 		in := &spec.RuleSettings{NodePath: spec.NodePath{Path: p.Path}, Prefix: p.Prefix, ACL: append(s.ownGrant(), kept...)}
 		r, _, err := command.Ask(ctx, s.a, spec.PutRule, in)
@@ -175,6 +179,20 @@ func (s *teamSetup) addRules(ctx context.Context) error {
 		s.added = append(s.added, phrase.Plural(len(set), "rule"))
 	}
 	return nil
+}
+
+// warnOfGains names the recipes that an existing account gets by a new rule. They may be somebody
+// else's. For a new team, checkUnused has found none.
+func (s *teamSetup) warnOfGains(ctx context.Context, p place) error {
+	if !s.existed {
+		return nil
+	}
+
+	paths, err := s.nodesAt(ctx, p)
+	if len(paths) > 0 {
+		s.a.Warn("%s gets the permission to write to %s, which existed before its rule", s.name, some(paths, 5))
+	}
+	return err
 }
 
 // warnOfLosses prints one warning for each entry of the rules above that the new rules override.

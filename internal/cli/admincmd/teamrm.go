@@ -122,27 +122,22 @@ func planRemoval(ctx context.Context, t *team) (*teamRemoval, error) {
 	return r, err
 }
 
-// showsTeam reports whether a rule shows that the name is a team's. A removed account is in no
-// rule, so its prefix must then have no other owner.
+// showsTeam reports whether a rule shows that the name is a team's: it is that of a prefix, and
+// names the account that also has the subtree. One of the two may just be a grant by another owner.
+// Only the removal of an account leaves a rule without entries.
 func (t *team) showsTeam(r spec.Rule) bool {
-	if t.account == nil {
-		return t.isUnshared(r)
+	subtree := t.rule(t.places[0])
+	switch {
+	case !slices.Contains(t.places[1:], place{r.Path, r.Prefix}):
+		return false
+	case t.account == nil:
+		return len(r.ACL) == 0
 	}
-	return slices.Contains(t.places[1:], place{r.Path, r.Prefix}) && t.writes(&r)
-}
-
-// isUnshared reports whether a rule is that of one of the team's prefixes, and grants others no
-// more than the rule of its directory does.
-func (t *team) isUnshared(r spec.Rule) bool {
-	p := place{r.Path, r.Prefix}
-	return slices.Contains(t.places[1:], p) && !slices.ContainsFunc(r.ACL.Entries(), func(e op.ACL) bool {
-		own := e.Scheme == "user" && e.ID == t.name
-		return !own && e.Perms&^granted(t.dirGrants(p), e) != 0
-	})
+	return namesAccount(r.ACL, t.name) && subtree != nil && namesAccount(subtree.ACL, t.name)
 }
 
 func (t *team) noTeam() error {
-	e := t.refusal("remove", fmt.Sprintf("there is no such team: no prefix rule such as /queues/%s- belongs to an account %[1]s", t.name), listRulesCommand)
+	e := t.refusal("remove", fmt.Sprintf("there is no such team: no account %s is in both the rule of /%[1]s and a prefix rule such as /queues/%[1]s-", t.name), listRulesCommand)
 	e.Code = command.ExitNotFound
 	if t.account != nil {
 		e.Next = "to remove only the account: " + command.Proposal("accounts rm", t.name)
@@ -219,7 +214,7 @@ func (r *teamRemoval) warn() {
 // rules above them then apply to whatever is left.
 func (r *teamRemoval) run(ctx context.Context) error {
 	r.a.Progress("removing the team %s", r.name)
-	if last := r.Rules[len(r.Rules)-1]; !r.isUnshared(last) { // a second run must find it without the account
+	if last := r.Rules[len(r.Rules)-1]; len(last.ACL) > 1 { // a second run looks for an empty rule
 		in := &spec.RuleSettings{NodePath: spec.NodePath{Path: last.Path}, Prefix: true, ACL: r.ownGrant()}
 		if _, _, err := command.Ask(ctx, r.a, spec.PutRule, in); err != nil {
 			return err
