@@ -126,6 +126,7 @@ func TestTeamsInterrupted(t *testing.T) {
 		}
 
 		as(t, token, "queues push shop-jobs a", "set /shop/key value", "leases grant --ttl 1h")
+		outputOf(t, "rules set /shop shop=write bank=write")
 		for _, dir := range rulekey.RecipeDirs {
 			outputOf(t, "rules set /"+dir+"/shop- --prefix shop=write bank=write")
 		}
@@ -152,13 +153,18 @@ func TestTeamsSpareOthersData(t *testing.T) {
 	outputOf(t, "rules set /queues/search- --prefix core=write search=write")
 	expectParts(t, "teams rm search -y", 3, "there is no such team")
 
-	outputOf(t, "rules set /config core=write")
-	outputOf(t, "rules set /config/app- --prefix core=write")
+	outputOf(t, "accounts add contractor")
+	outputOf(t, "rules set /config/app- --prefix contractor=write")
+	outputOf(t, "accounts rm contractor")
 	expectParts(t, "teams rm app -y", 3, "there is no such team")
+
+	outputOf(t, "rules set /core core=write")
+	outputOf(t, "set -p /core/key x")
+	expectParts(t, "teams rm core -y", 3, "there is no such team")
 
 	outputOf(t, "config set search-db password=x")
 	outputOf(t, "rules set /search core=write search=write")
-	expectParts(t, "teams add search", 0, "search gets the permission to write to /config/search-db")
+	expectParts(t, "teams add search", 0, "has /config/search-db; check that this belongs to search")
 }
 
 func TestTeamsRemoveFrozenTeam(t *testing.T) {

@@ -180,17 +180,6 @@ func (t *team) rule(p place) *spec.Rule {
 	return nil
 }
 
-// writes reports whether a rule names the team's account, and lets it use recipes.
-func (t *team) writes(r *spec.Rule) bool {
-	write, _ := namedRights["write"].Parse()
-	return r != nil && namesAccount(r.ACL, t.name) && write&^granted(r.ACL, op.ACL{Scheme: "user", ID: t.name}) == 0
-}
-
-// ownGrant is the entry of the team in its rules.
-func (t *team) ownGrant() spec.ACL {
-	return spec.ACL{{Scheme: "user", ID: t.name, Perms: namedRights["write"]}}
-}
-
 // dirGrants returns the entries of the rule of a prefix's own directory, such as /services.
 func (t *team) dirGrants(p place) spec.ACL {
 	if r := t.rule(place{Path: op.Parent(p.Path)}); p.Prefix && r != nil {

@@ -128,6 +128,17 @@ func (s *teamSetup) checkUnused(ctx context.Context) error {
 		fmt.Sprintf("choose another name; or, if all that is the team's, %s, and add the team again: coord rules set /%s %s", first, s.name, grants(acl)))
 }
 
+// writes reports whether a rule names the team's account, and lets it use recipes.
+func (t *team) writes(r *spec.Rule) bool {
+	write, _ := namedRights["write"].Parse()
+	return r != nil && namesAccount(r.ACL, t.name) && write&^granted(r.ACL, op.ACL{Scheme: "user", ID: t.name}) == 0
+}
+
+// ownGrant is the entry of the team in its rules.
+func (t *team) ownGrant() spec.ACL {
+	return spec.ACL{{Scheme: "user", ID: t.name, Perms: namedRights["write"]}}
+}
+
 // complete makes the token last, so a failed run has none to lose, and no program can use a team
 // before it has its limits.
 func (s *teamSetup) complete(ctx context.Context) error {
@@ -181,7 +192,7 @@ func (s *teamSetup) addRules(ctx context.Context) error {
 	return nil
 }
 
-// warnOfGains names the recipes that an existing account gets by a new rule. They may be somebody
+// warnOfGains names the recipes that a new rule gives to an existing account. They may be somebody
 // else's. For a new team, checkUnused has found none.
 func (s *teamSetup) warnOfGains(ctx context.Context, p place) error {
 	if !s.existed {
@@ -190,7 +201,7 @@ func (s *teamSetup) warnOfGains(ctx context.Context, p place) error {
 
 	paths, err := s.nodesAt(ctx, p)
 	if len(paths) > 0 {
-		s.a.Warn("%s gets the permission to write to %s, which existed before its rule", s.name, some(paths, 5))
+		s.a.Warn("%s had no rule, but has %s; check that this belongs to %s", p, some(paths, 5), s.name)
 	}
 	return err
 }

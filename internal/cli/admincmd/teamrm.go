@@ -87,14 +87,19 @@ type teamRemoval struct {
 func planRemoval(ctx context.Context, t *team) (*teamRemoval, error) {
 	r := &teamRemoval{team: t, Team: t.name, Account: t.account != nil, Sessions: []op.SessionID{}, Quotas: []place{}}
 
-	r.Rules = t.ownRules()
-	if !slices.ContainsFunc(r.Rules, t.showsTeam) {
+	nodes, err := t.nodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !t.exists(len(nodes) > 0) {
 		return nil, t.noTeam()
 	}
+	r.Nodes = append([]string{}, nodes...)
 
-	// The rules by which a second run finds the team go last.
-	last := slices.DeleteFunc(slices.Clone(r.Rules), func(rule spec.Rule) bool { return !t.showsTeam(rule) })
-	r.Rules = append(slices.DeleteFunc(r.Rules, t.showsTeam), last...)
+	// A second run finds the team by the rule of its subtree, so that goes last.
+	subtree := t.rule(t.places[0])
+	isSubtree := func(rule spec.Rule) bool { return rule.Path == subtree.Path }
+	r.Rules = append(slices.DeleteFunc(t.ownRules(), isSubtree), *subtree)
 
 	who, _, err := command.Ask(ctx, t.a, spec.WhoAmI, &spec.None{})
 	if err != nil {
@@ -116,28 +121,22 @@ func planRemoval(ctx context.Context, t *team) (*teamRemoval, error) {
 			r.Quotas = append(r.Quotas, place{q.Path, q.Prefix})
 		}
 	}
-
-	nodes, err := t.nodes(ctx)
-	r.Nodes = append([]string{}, nodes...)
-	return r, err
+	return r, nil
 }
 
-// showsTeam reports whether a rule shows that the name is a team's: it is that of a prefix, and
-// names the account that also has the subtree. One of the two may just be a grant by another owner.
-// Only the removal of an account leaves a rule without entries.
-func (t *team) showsTeam(r spec.Rule) bool {
+// exists reports whether the name is a team's. The rule of the subtree must name its account, or be
+// empty if that has been removed. A rule of a prefix doesn't suffice, because it may be a grant by
+// the owner of that name. Without any, the data is that of an ordinary account.
+func (t *team) exists(hasNodes bool) bool {
 	subtree := t.rule(t.places[0])
-	switch {
-	case !slices.Contains(t.places[1:], place{r.Path, r.Prefix}):
+	if subtree == nil || (len(subtree.ACL) > 0 && !namesAccount(subtree.ACL, t.name)) {
 		return false
-	case t.account == nil:
-		return len(r.ACL) == 0
 	}
-	return namesAccount(r.ACL, t.name) && subtree != nil && namesAccount(subtree.ACL, t.name)
+	return !hasNodes || slices.ContainsFunc(t.places[1:], func(p place) bool { return t.rule(p) != nil })
 }
 
 func (t *team) noTeam() error {
-	e := t.refusal("remove", fmt.Sprintf("there is no such team: no account %s is in both the rule of /%[1]s and a prefix rule such as /queues/%[1]s-", t.name), listRulesCommand)
+	e := t.refusal("remove", fmt.Sprintf("there is no such team: it would have a rule of /%s that names its account, and prefix rules such as /queues/%[1]s-", t.name), listRulesCommand)
 	e.Code = command.ExitNotFound
 	if t.account != nil {
 		e.Next = "to remove only the account: " + command.Proposal("accounts rm", t.name)
@@ -214,8 +213,9 @@ func (r *teamRemoval) warn() {
 // rules above them then apply to whatever is left.
 func (r *teamRemoval) run(ctx context.Context) error {
 	r.a.Progress("removing the team %s", r.name)
-	if last := r.Rules[len(r.Rules)-1]; len(last.ACL) > 1 { // a second run looks for an empty rule
-		in := &spec.RuleSettings{NodePath: spec.NodePath{Path: last.Path}, Prefix: true, ACL: r.ownGrant()}
+	if last := r.Rules[len(r.Rules)-1]; len(last.ACL) > 1 { // a second run must find it empty
+		others := func(e spec.ACLEntry) bool { return !namesAccount(spec.ACL{e}, r.name) }
+		in := &spec.RuleSettings{NodePath: spec.NodePath{Path: last.Path}, ACL: slices.DeleteFunc(slices.Clone(last.ACL), others)}
 		if _, _, err := command.Ask(ctx, r.a, spec.PutRule, in); err != nil {
 			return err
 		}
