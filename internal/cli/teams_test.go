@@ -167,6 +167,20 @@ func TestTeamsSpareOthersData(t *testing.T) {
 	expectParts(t, "teams add search", 0, "has /config/search-db; check that this belongs to search")
 }
 
+func TestTeamsRemoveAllThatTheirRulesProtect(t *testing.T) {
+	secure(t, startMember(t))
+	token := outputOf(t, "teams add shop")
+	outputOf(t, "accounts add shop-worker")
+	outputOf(t, "rules set /queues/shop-worker- --prefix shop-worker=write")
+	outputOf(t, "queues push shop-worker-jobs a")
+	as(t, token, "config set shop-worker-prod password=x")
+
+	expectParts(t, "teams rm shop -y", 0, "/config/shop-worker-prod")
+	expectParts(t, "get /config/shop-worker-prod", 3, "/config/shop-worker-prod")
+	expectParts(t, "queues ls", 0, "shop-worker-jobs")
+	expectParts(t, "rules ls", 0, "/queues/shop-worker-")
+}
+
 func TestTeamsRemoveFrozenTeam(t *testing.T) {
 	secure(t, startMember(t))
 	outputOf(t, "teams add shop")

@@ -162,8 +162,10 @@ func (t *team) owns(path string) bool {
 		}
 	}
 
+	// Where an inner team has no rule, the names are this team's: only its rule protects them.
 	covers := func(p place) bool { return p.covers(path) }
-	inOther := func(other string) bool { return slices.ContainsFunc(placesOf(other), covers) }
+	protects := func(p place) bool { return p.covers(path) && t.rule(p) != nil }
+	inOther := func(other string) bool { return slices.ContainsFunc(placesOf(other), protects) }
 	return slices.ContainsFunc(t.places, covers) && !slices.ContainsFunc(t.inner, inOther)
 }
 

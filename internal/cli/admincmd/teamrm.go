@@ -205,7 +205,7 @@ func (r *teamRemoval) warn() {
 		r.a.Warn("programs of %s may still run; their locks pass on at once, even while they work", r.name)
 	}
 	for _, other := range r.inner {
-		r.a.Note("the names that begin with %s- stay, because they are those of the team %[1]s", other)
+		r.a.Note("the names that begin with %s- stay where %[1]s has its own prefix rules", other)
 	}
 }
 
