@@ -97,6 +97,17 @@ func (s *localSite) start() {
 		_, err := s.shell("cd " + m.Name + "; systemctl enable zookeeper && systemctl start zookeeper")
 		must(s.t, err)
 	}
+
+	// A server that joins after the only write gets a snapshot and no log, which an import refuses.
+	// Only followers count, because a leader that serves no clients doesn't say its mode.
+	servers.Until(s.t, "all other servers follow the leader", func() bool {
+		followers := 0
+		for _, m := range s.servers {
+			followers += strings.Count(m.Word("srvr"), "Mode: follower")
+		}
+		return followers == len(s.servers)-1
+	})
+
 	s.expect("zookeeper")
 }
 
