@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // staleAction is an action whose target changes between its dialog and the confirmation.
@@ -67,6 +68,22 @@ func (m *member) firstSession() string {
 	return regexp.MustCompile(`s-[0-9a-f]+`).FindString(m.do("GET", "/sessions", ""))
 }
 
+// passOn ends the first holder's term by deleting a resource. It waits for the record of the second
+// term, because the waiter's own request writes that a moment later.
+func (m *member) passOn(path string) {
+	m.t.Helper()
+	m.do("DELETE", path, "")
+
+	tick, timeout := time.Tick(20*time.Millisecond), time.After(time.Minute)
+	for !strings.Contains(m.tree("/history"), "/t-0000000001") {
+		select {
+		case <-tick:
+		case <-timeout:
+			m.t.Fatalf("the second term has no record:\n%s", m.tree("/history"))
+		}
+	}
+}
+
 // tree returns the nodes below a path, with their stats.
 func (m *member) tree(dir string) (all string) {
 	var list struct{ Children []struct{ Name string } }
@@ -86,14 +103,14 @@ func staleActions() []staleAction {
 	return []staleAction{
 		{
 			"break a lock", func(m *member) { m.queueUp("locks", "l", "a", "b") }, "locks/l", opening("Break…", "l"),
-			sending("DELETE", "/locks/l?force"), "Break the lock", "That holder no longer has the lock",
+			func(m *member) { m.passOn("/locks/l?force") }, "Break the lock", "That holder no longer has the lock",
 		}, {
 			"transfer", func(m *member) { m.queueUp("elections", "e", "a", "b", "c") }, "elections/e",
 			func(p *page) {
 				p.click("li:nth-child(2) button", "Make leader…")
 				p.see("dialog", "a is asked to stop")
 			},
-			func(m *member) { m.do("DELETE", "/sessions/"+m.firstSession(), "") }, "Transfer", "The leader or the candidates have changed",
+			func(m *member) { m.passOn("/sessions/" + m.firstSession()) }, "Transfer", "The leader or the candidates have changed",
 		}, {
 			"transfer to a candidate that has left",
 			func(m *member) {
