@@ -439,7 +439,7 @@ func (v *Value[T]) fail(err error) {
 func (v *Value[T]) reportOutage() {
 	if v.failed != nil && !v.reported {
 		v.reported = true
-		v.failed(fmt.Errorf("config: %s: %w", v.name, following.Explain(v.conn, ErrUnconfirmed)))
+		v.failed(fmt.Errorf("config: %s: %w%s", v.name, ErrUnconfirmed, following.Explain(v.conn)))
 	}
 }
 

@@ -226,7 +226,7 @@ func TestOutlives(t *testing.T) {
 		if v.Get().Limit != 20 || v.Err() != nil || v.AsOf().After(lost) {
 			t.Errorf("%+v %v, as of %s after the loss", v.Get(), v.Err(), v.AsOf().Sub(lost))
 		}
-		if len(told) != 1 || !errors.Is(<-told, config.ErrUnconfirmed) {
+		if len(told) != 1 || errors.Unwrap(<-told) != config.ErrUnconfirmed { //nolint:errorlint // programs may unwrap only once
 			t.Error("OnError didn't get ErrUnconfirmed once")
 		}
 		for i := range 3 {

@@ -110,8 +110,8 @@ func (b *Balancer) Pick(ctx context.Context) (Instance, error) {
 	select {
 	case <-b.known:
 	case <-ctx.Done():
-		why := following.Explain(b.c.Conn(), ctx.Err())
-		return Instance{}, fmt.Errorf("discovery: the instances of %s are not known yet: %w", b.service, why)
+		why := following.Explain(b.c.Conn())
+		return Instance{}, fmt.Errorf("discovery: the instances of %s are not known yet: %w%s", b.service, ctx.Err(), why)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

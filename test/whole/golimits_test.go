@@ -181,8 +181,12 @@ func TestFollowersNameLimits(t *testing.T) {
 			},
 		} {
 			ctx, cancel := context.WithTimeout(x.Context(), 5*time.Second)
-			if _, err := follow(ctx); !strings.Contains(fmt.Sprint(err), "shop --connections") {
+			_, err := follow(ctx)
+			if !strings.Contains(fmt.Sprint(err), "shop --connections") {
 				t.Errorf("%s got %v, want the limit", name, err)
+			}
+			if cause := errors.Unwrap(err); name == "Balancer" && cause != ctx.Err() { //nolint:errorlint // programs may unwrap only once
+				t.Errorf("the Balancer's error wraps %v, want that of the context", cause)
 			}
 			cancel()
 		}

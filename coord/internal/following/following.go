@@ -54,12 +54,13 @@ func Why(c recipe.Conn, err error) error {
 	return err
 }
 
-// Explain adds to err why no member serves c, if none does: an outage, or a limit.
-func Explain(c recipe.Conn, err error) error {
+// Explain returns a suffix for an error's text that says why no member serves c: an outage, or a
+// limit. It is "" if one does. Another wrapper would change what errors.Unwrap returns.
+func Explain(c recipe.Conn) string {
 	if c, ok := c.(interface{ Behind() error }); ok {
 		if why := c.Behind(); why != nil {
-			return fmt.Errorf("%w (%v)", err, why)
+			return fmt.Sprintf(" (%v)", why)
 		}
 	}
-	return err
+	return ""
 }
