@@ -181,6 +181,24 @@ func TestTeamsRemoveAllThatTheirRulesProtect(t *testing.T) {
 	expectParts(t, "rules ls", 0, "/queues/shop-worker-")
 }
 
+// TestTeamsSpareTeamWithoutAccount: removing an account doesn't give its data to an outer team.
+func TestTeamsSpareTeamWithoutAccount(t *testing.T) {
+	secure(t, startMember(t))
+	token := outputOf(t, "teams add shop")
+	as(t, token, "queues push shop-jobs a")
+	outputOf(t, "accounts add shop-eu")
+	outputOf(t, "rules set /shop-eu shop-eu=write")
+	outputOf(t, "rules set /queues/shop-eu- --prefix shop-eu=write")
+	outputOf(t, "queues push shop-eu-jobs a")
+	outputOf(t, "accounts rm shop-eu")
+
+	expectParts(t, "teams rm shop -y", 0, "/queues/shop-jobs", "the names that begin with shop-eu- stay")
+	expectParts(t, "queues ls", 0, "shop-eu-jobs")
+	expectParts(t, "rules ls", 0, "/queues/shop-eu-")
+
+	expectParts(t, "teams rm shop-eu -y", 0, "/queues/shop-eu-jobs")
+}
+
 func TestTeamsRemoveFrozenTeam(t *testing.T) {
 	secure(t, startMember(t))
 	outputOf(t, "teams add shop")

@@ -108,8 +108,22 @@ func readTeam(ctx context.Context, a *command.Invocation, name, verb string) (*t
 		return nil, t.refusal(verb, "the account "+name+" is an administrator", listAccountsCommand)
 	}
 
-	t.inner = slices.DeleteFunc(teamNames(t.rules), func(other string) bool { return !strings.HasPrefix(other, name+"-") })
+	t.inner = t.innerTeams()
 	return t, nil
+}
+
+// innerTeams returns the other teams whose names have this one's prefix, sorted. No rule names one
+// whose account has been removed, but it still has its data, and the rule of its subtree.
+func (t *team) innerTeams() (names []string) {
+	for _, r := range t.rules {
+		other := strings.TrimSuffix(op.Base(r.Path), "-")
+		inside := r.Prefix && strings.HasPrefix(other, t.name+"-")
+		if inside && (namesAccount(r.ACL, other) || t.rule(place{Path: "/" + other}) != nil) {
+			names = append(names, other)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 func (t *team) read(ctx context.Context) (administrator bool, _ error) {

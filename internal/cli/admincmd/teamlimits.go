@@ -214,8 +214,10 @@ func (s *teamSetup) describeQuotas() string {
 	}
 
 	for i, text := range texts {
-		each := map[bool]string{true: " each"}[len(places[text]) > 1]
-		texts[i] = text + each + " for " + phrase.List(places[text], "and")
+		if len(places[text]) > 1 {
+			texts[i] += " each"
+		}
+		texts[i] += " for " + phrase.List(places[text], "and")
 	}
 	return cmp.Or(strings.Join(texts, "; "), "none")
 }
