@@ -11,6 +11,7 @@
 //	socket     reads and writes sockets without waiting, and watches idle ones
 //	suggest    finds the name that a misspelt one may mean
 //	suspend    measures the time in which the machine sleeps
+//	units      reads durations, sizes and counts as people write them
 //	userfile   reads files that users write, in the encodings that editors and other programs use
 //	wakeup     sleeps until a context ends, and wakes a goroutine without blocking
 //
