@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"time"
 
+	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -42,7 +42,7 @@ func ParseConsistency(name string) (ReadOption, error) {
 	if level != op.Bounded {
 		return readOption(func(r *reading) { r.Level = level }), nil
 	}
-	d, err := time.ParseDuration(age)
+	d, err := units.Duration(age)
 	if err != nil || d < 0 {
 		return nil, fmt.Errorf("coord: consistency %q: %q is not a duration such as 500ms", name, age)
 	}

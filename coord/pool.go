@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 )
 
@@ -184,7 +185,7 @@ func (c *config) sendPooled(e endpoint.Endpoint, r *Request, req *http.Request) 
 	addr := c.pools.state(p).addr
 	if err != nil {
 		overtaken := r.hedge() > 0 && time.Since(began) >= hedgeDelay
-		wait, _ := time.ParseDuration(r.Query.Get("wait")) // 0 unless it is a long poll
+		wait, _ := units.Duration(r.Query.Get("wait")) // 0 unless it is a long poll
 		if notDue := ctx.Err() != nil && time.Since(began) < wait; !notDue || errors.Is(err, errNoConnection) {
 			c.noResponse(ctx, p, err, overtaken)
 		} else if deadlinePassed(ctx) {

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/coord-kv/coord/internal/base/units"
 )
 
 // decoder decodes the values of an application into one type. Its errors contain keys but never values, because values
@@ -167,7 +169,7 @@ func parserOf(t reflect.Type, strict bool) (parser, error) {
 	switch k := t.Kind(); {
 	case t == reflect.TypeFor[time.Duration]():
 		return func(to reflect.Value, text string) error {
-			d, err := time.ParseDuration(text)
+			d, err := units.Duration(text)
 			to.SetInt(int64(d))
 			return says(err, "isn't a duration such as 1m30s")
 		}, nil

@@ -66,7 +66,7 @@ func TestSettingLimits(t *testing.T) {
 		{"--byte-rate 2", "such as 2MiB", true},
 		{"--results 16MiB --byte-rate 0", "WARNING", false},
 		{"--rate 0", "has no limit", false},
-		{"--sessions 1k", `--sessions "1k": it is a whole number`, true},
+		{"--sessions 1k", "such as 1000", true},
 	} {
 		got := execute(t.Context(), "", words("accounts set shop "+test.flags)...)
 		if strings.Contains(got.out+got.err, test.text) != test.want {

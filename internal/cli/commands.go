@@ -21,4 +21,5 @@ func addCommands(root *cobra.Command, io command.Stdio, g *command.Globals) {
 	root.TraverseChildren = true
 	g.WithFlags(root)
 	command.Parent(root)
+	command.ReadUnits(root)
 }

@@ -122,6 +122,9 @@ func flagUsages(set *pflag.FlagSet) string {
 		if f.Value.Type() == "bool" {
 			shown.Value = struct{ pflag.Value }{f.Value}
 		}
+		if f.DefValue == "0s" {
+			shown.DefValue = "" // the library leaves out the zeros of its own types only
+		}
 		plain.AddFlag(&shown)
 	})
 	return plain.FlagUsages()

@@ -30,15 +30,22 @@ func Run(ctx context.Context, args []string, io command.Stdio) int {
 
 func dispatch(ctx context.Context, args []string, io command.Stdio) (_ *cobra.Command, code int) {
 	root, g := newRoot(io)
-	root.SetArgs(command.SeparateExec(args))
+	words := command.SeparateExec(args)
+	root.SetArgs(words)
+	typed := readLine(root, words)
+	for _, warning := range typed.misread() {
+		g.Warn("%s", warning)
+	}
+
 	c, err := root.ExecuteContextC(command.WithTyped(ctx, args))
 	if err == nil {
 		return c, command.ExitOK
 	}
 	var e *command.Error
-	if !errors.As(err, &e) {
-		e = &command.Error{Code: command.ExitUsage, Err: err, Next: "coord help"}
+	if !errors.As(err, &e) { // as for a flag before the command
+		e = command.UsageError(c, err).(*command.Error)
 	}
+	typed.explain(c, e)
 	suggestNoun(c, e)
 	g.AdviseCorrection(c, e)
 	e.Print(io.Messages())

@@ -20,10 +20,9 @@ var verbAliases = map[string][]string{"ls": {"list"}, "rm": {"remove", "delete"}
 // managedBy has the noun that manages what a command holds while it runs a program.
 var managedBy = map[string]string{"lock": "locks", "elect": "elections", "barrier": "barriers"}
 
-// addAliases gives all commands below parent their other spellings, and the words for which they are suggested.
+// addAliases gives all commands below parent their other spellings.
 func addAliases(parent *cobra.Command) {
 	for _, c := range parent.Commands() {
-		c.SuggestFor = commandSynonyms[c.Name()]
 		for _, verb := range append([]string{c.Name()}, c.Aliases...) {
 			c.Aliases = append(c.Aliases, verbAliases[verb]...)
 		}
@@ -68,26 +67,4 @@ func suggestNoun(c *cobra.Command, e *command.Error) {
 		e.Why = fmt.Sprintf("to run a program, put -- between the name and the program: %s %s -- CMD", c.CommandPath(), verb)
 		e.Next, e.Again = line, true
 	}
-}
-
-// commandSynonyms has the names of similar commands of other services, by the name of our command.
-var commandSynonyms = map[string][]string{
-	"set":      {"put", "write", "update", "kv"},
-	"rm":       {"del", "deleteall", "unset"},
-	"get":      {"read", "cat", "kv"},
-	"ls":       {"children", "kv"},
-	"fail":     {"stop", "kill", "abort"},
-	"once":     {"jobs", "cron"},
-	"export":   {"cp", "copy", "mv"},
-	"import":   {"cp", "copy", "mv"},
-	"create":   {"mk", "mkdir", "touch", "add"},
-	"watch":    {"subscribe", "tail"},
-	"status":   {"leader", "health", "cluster", "info", "endpoint"},
-	"services": {"catalog", "resolve"},
-	"accounts": {"user", "users", "token", "auth"},
-	"rules":    {"role", "policy"},
-	"acls":     {"getAcl", "setAcl"},
-	"backup":   {"snapshot", "dump"},
-	"dev":      {"start", "run"},
-	"serve":    {"server", "agent"},
 }

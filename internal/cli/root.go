@@ -45,9 +45,9 @@ func strictHelp(root *cobra.Command) {
 				of, rest, err := root.Find(args)
 				switch {
 				case of == nil || err != nil:
-					return command.NoCommand(root, args[0])
+					return command.NoCommand(root, args)
 				case len(rest) > 0:
-					return command.NoCommand(of, rest[0])
+					return command.NoCommand(of, rest)
 				}
 				of.InitDefaultHelpFlag()
 				return of.Help()

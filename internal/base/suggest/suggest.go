@@ -1,20 +1,27 @@
 // Package suggest finds the name that a user meant but misspelt.
 package suggest
 
-// Nearest returns the name with the fewest different letters, or the first of several. It returns "" if all names
-// differ from s in more than two letters and more than a third of them, or in all letters, or if s is too long to be a
-// misspelt name.
+// Nearest returns the name with the fewest different letters, or the first of several. It returns
+// "" unless s looks like a typo of a name, because a wrong suggestion is worse than none.
 func Nearest(s string, names []string) string {
-	if len(s) > 64 {
+	if len(s) < 2 || len(s) > 64 {
 		return ""
 	}
-	best, least := "", min(max(2, len(s)/3), len(s)-1)+1
+
+	// Two edits turn many short words into others, such as incr into once.
+	best, least := "", max(1, (len(s)+1)/4)+1
 	for _, name := range names {
-		if d := distance(s, name); d < least {
+		if d := distance(s, name); d < least && beginsAlike(s, name) {
 			best, least = name, d
 		}
 	}
 	return best
+}
+
+// beginsAlike tolerates a first letter that is missing or swapped with the second. Other beginnings
+// make other words: unlock isn't lock, nor hget get.
+func beginsAlike(s, name string) bool {
+	return len(name) > 1 && (s[0] == name[0] || s[0] == name[1])
 }
 
 // distance returns the number of letters to insert, delete, replace or swap with the next one to change a into b.

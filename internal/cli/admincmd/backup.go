@@ -70,7 +70,7 @@ func backupArgs(extra int) cobra.PositionalArgs {
 		case len(args) == 0 || args[0] == "":
 			return command.UsageError(c, errors.New("the name of the backup file is missing"))
 		case len(args) > 1 && c.HasSubCommands():
-			return command.NoCommand(c, args[0])
+			return command.NoCommand(c, args)
 		case len(args) > 1+extra:
 			return command.UsageError(c, fmt.Errorf("unexpected argument %q", args[1+extra]))
 		}

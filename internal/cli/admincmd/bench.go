@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/manual"
 	"github.com/coord-kv/coord/internal/recipe/lock"
@@ -246,7 +247,7 @@ func (b *bench) freshness() coord.ReadOption {
 		return coord.Sequential()
 	}
 	if text, ok := strings.CutPrefix(b.Globals.Consistency, op.Bounded.String()+"; max="); ok {
-		oldest, _ := time.ParseDuration(text) // prepare has checked it
+		oldest, _ := units.Duration(text) // prepare has checked it
 		return coord.Bounded(oldest)
 	}
 	return coord.Linearizable()

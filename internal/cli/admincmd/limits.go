@@ -6,15 +6,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/server/config"
 )
 
 func newLimits(g *command.Globals) *cobra.Command {
@@ -58,10 +57,6 @@ it sets one below 1KiB.`,
 // leastSize is the size in bytes below which a limit was probably meant in another unit.
 const leastSize = 1024
 
-func isSize(limit string) bool {
-	return strings.HasSuffix(limit, "_bytes") || strings.HasSuffix(limit, "_results")
-}
-
 func printLimits(ctx context.Context, a *command.Invocation, args []string, yes bool) (*coord.Answer, error) {
 	if len(args) == 0 {
 		ctx, cancel := context.WithTimeout(ctx, a.Timeout)
@@ -80,15 +75,13 @@ func printLimits(ctx context.Context, a *command.Invocation, args []string, yes 
 			return nil, command.UsageError(a.Cmd, fmt.Errorf("%s is given twice", name))
 		}
 		named[name] = value
-		n, err := strconv.ParseInt(value, 10, 64)
-		if err != nil && isSize(name) {
-			if n, err = config.ParseSize(value); err != nil {
-				return nil, command.UsageError(a.Cmd, fmt.Errorf("%s: %w", name, err))
-			}
+		n, err := units.Named(name, value)
+		if err != nil && units.IsSize(name) {
+			return nil, command.UsageError(a.Cmd, fmt.Errorf("%s %q %w", name, value, err))
 		}
 		if err == nil {
 			named[name] = n
-			if isSize(name) && n > 0 && n < leastSize {
+			if units.IsSize(name) && n > 0 && n < leastSize {
 				tiny = append(tiny, arg)
 			}
 		}

@@ -3,79 +3,28 @@ package command
 import (
 	"errors"
 	"fmt"
-	"math/big"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/coord-kv/coord/internal/base/suggest"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/server/config"
 )
 
-// wanted describes the valid values of a flag, by the name of its type.
-var wanted = map[string]string{
-	"bool":     "true or false",
-	"duration": "a duration, such as 30s or 1h30m",
-	"int":      "a whole number",
-	"int32":    "a whole number",
-	"int64":    "a whole number",
-	"uint32":   "a whole number, 0 or more",
-	"uint64":   "a whole number, 0 or more",
-}
-
-// FlagError returns the usage error for an invalid flag, with our own text instead of the library's.
+// FlagError returns the usage error for an invalid flag.
 func FlagError(c *cobra.Command, err error) error {
-	e := UsageError(c, err).(*Error)
-	if bad, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
-		f := bad.GetFlag()
-		if want := wants(f.Value.Type(), bad); want != "" {
-			e.Err = fmt.Errorf("--%s %q: it is %s", f.Name, bad.GetValue(), want)
-		}
+	if _, isParent := c.Annotations[parentAnnotation]; isParent && c.Flags().NArg() > 0 {
+		return NoCommand(c, c.Flags().Args()) // the earlier mistake
 	}
-	if meant := meantFlag(c, err); meant != "" {
-		e.Why = "did you mean --" + meant + "?"
-	}
-	return e
-}
-
-// wants describes the valid values of a flag of this type if the library has refused the value. It returns "" for flags
-// that check their values themselves, because their errors are more precise.
-func wants(kind string, bad *pflag.InvalidValueError) string {
-	// The library's errors have no type, and are the same for a number that is too large as for a word.
-	_, optional := bad.GetFlag().Value.(optionalFlag[int64])
-	if !strings.HasPrefix(bad.Unwrap().Error(), "must be ") && (!optional || kind != "int64") {
-		return ""
-	}
-	n, whole := new(big.Int).SetString(bad.GetValue(), 0)
-	if whole && (strings.HasPrefix(kind, "int") || (strings.HasPrefix(kind, "uint") && n.Sign() > 0)) {
-		return "a number that isn't so large"
-	}
-	return wanted[kind]
-}
-
-// meantFlag returns the flag of c with a name similar to the unknown one, or "".
-func meantFlag(c *cobra.Command, err error) string {
-	none, ok := errors.AsType[*pflag.NotExistError](err)
-	if !ok || none.GetSpecifiedShortnames() != "" {
-		return ""
-	}
-	var names []string
-	c.Flags().VisitAll(func(f *pflag.Flag) {
-		if !f.Hidden {
-			names = append(names, f.Name)
-		}
-	})
-	return suggest.Nearest(none.GetSpecifiedName(), names)
+	return UsageError(c, err)
 }
 
 // DashError is like FlagError, for a command whose arguments may begin with a dash and then look like flags. help says
 // how to pass them.
 func DashError(c *cobra.Command, err error, help string) error {
 	e := FlagError(c, err).(*Error)
-	if _, ok := errors.AsType[*pflag.NotExistError](err); ok && meantFlag(c, err) == "" {
+	if _, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		e.Why = help
 	}
 	return e

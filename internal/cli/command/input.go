@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/coord-kv/coord/op"
 )
@@ -20,10 +21,40 @@ func (a *Invocation) Data(args []string) ([]byte, error) {
 	if len(args) < 2 {
 		return nil, nil
 	}
-	if args[1] != "-" {
-		return []byte(args[1]), nil
+	if args[1] == "-" {
+		return a.Stdin(MaxValue)
 	}
-	return a.Stdin(MaxValue)
+
+	if name, ok := strings.CutPrefix(args[1], "@"); ok { // consul and curl would read this file
+		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
+			a.Warn("the value is the text %q; to store the file, give - < %s", args[1], Pasteable(name))
+		}
+	}
+	return []byte(args[1]), nil
+}
+
+// UnreadInput reports whether standard input has data, and whether it is a pipe that may get some.
+// It reads nothing, because the input may belong to a loop around this command.
+func (a *Invocation) UnreadInput() (has, mayGet bool) {
+	f, ok := a.IO.In.(*os.File)
+	if !ok {
+		return false, false
+	}
+
+	switch info, err := f.Stat(); {
+	case err != nil:
+	case info.Mode().IsRegular():
+		at, err := f.Seek(0, io.SeekCurrent)
+		return err == nil && at < info.Size(), false
+	case info.Mode()&(os.ModeNamedPipe|os.ModeSocket) != 0:
+		return pollPipe(f)
+	}
+	return false, false
+}
+
+// WarnOfEmpty says that something was stored without the data of standard input.
+func (a *Invocation) WarnOfEmpty(what string) {
+	a.Warn(`the %s is empty, because only "-" reads standard input; give "" if that is intended`, what)
 }
 
 // Stdin reads standard input, up to the limit of the server.

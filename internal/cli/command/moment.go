@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -60,15 +61,8 @@ func FormatMoment(t time.Time) string { return string(op.Time(t.UnixMilli()).App
 // unixSeconds matches the forms of a Unix time that can't be a zxid.
 var unixSeconds = regexp.MustCompile(`^(@\d{1,11}(\.\d+)?|\d{10}\.\d+)$`)
 
-var (
-	agePart  = regexp.MustCompile(`^(\d+(?:\.\d+)?|an? ) ?([a-zµ]+),? ?`)
-	ageUnits = map[string]time.Duration{
-		"ns": time.Nanosecond, "us": time.Microsecond, "µs": time.Microsecond, "ms": time.Millisecond,
-		"s": time.Second, "sec": time.Second, "second": time.Second, "m": time.Minute, "min": time.Minute, "minute": time.Minute,
-		"h": time.Hour, "hr": time.Hour, "hour": time.Hour, "d": 24 * time.Hour, "day": 24 * time.Hour,
-		"w": 7 * 24 * time.Hour, "week": 7 * 24 * time.Hour,
-	}
-)
+// article matches the "a" of "a day ago".
+var article = regexp.MustCompile(`\ban? `)
 
 // parseAge reads "10m", "1d2h ago" or "2 weeks ago". As for date(1), "yesterday" is this time of the day before.
 func parseAge(s string, now time.Time) (time.Time, bool) {
@@ -78,23 +72,7 @@ func parseAge(s string, now time.Time) (time.Time, bool) {
 	case "yesterday":
 		return now.AddDate(0, 0, -1), true
 	}
-	age := 0.0
-	for s = strings.TrimSuffix(s, "ago"); ; {
-		m := agePart.FindStringSubmatch(s)
-		if m == nil {
-			return now, false
-		}
-		unit, ok := ageUnits[m[2]]
-		if !ok {
-			unit, ok = ageUnits[strings.TrimSuffix(m[2], "s")]
-		}
-		count, err := strconv.ParseFloat(m[1], 64)
-		if err != nil { // "a" or "an"
-			count = 1
-		}
-		age, s = age+count*float64(unit), s[len(m[0]):]
-		if !ok || s == "" {
-			return now.Add(-time.Duration(age)), ok && age < math.MaxInt64
-		}
-	}
+
+	age, err := units.Duration(article.ReplaceAllString(strings.TrimSuffix(s, "ago"), "1"))
+	return now.Add(-age), err == nil && !strings.ContainsAny(s, "+-") // a sign could mean either way
 }

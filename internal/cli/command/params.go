@@ -3,13 +3,13 @@ package command
 import (
 	"fmt"
 	"reflect"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -42,9 +42,9 @@ func ParamFlags(c *cobra.Command, in any) {
 		case *time.Duration:
 			flags.DurationVar(p, name, *p, help)
 		case **time.Duration:
-			flags.Var(optionalFlag[time.Duration]{p, time.ParseDuration, "duration"}, name, help)
+			flags.Var(optionalFlag[time.Duration]{p, units.Duration, "duration"}, name, help)
 		case **int64:
-			flags.Var(optionalFlag[int64]{p, parseInt, "int64"}, name, help)
+			flags.Var(optionalFlag[int64]{p, units.Int[int64], "int64"}, name, help)
 		}
 	}
 }
@@ -70,8 +70,6 @@ func (o optionalFlag[T]) Set(s string) error {
 	*o.p = &v
 	return err
 }
-
-func parseInt(s string) (int64, error) { return strconv.ParseInt(s, 10, 64) }
 
 // CheckParams returns a usage error if parameters are missing or can't be combined.
 func CheckParams(c *cobra.Command, in any) error {

@@ -1,12 +1,12 @@
 package command
 
 import (
+	"errors"
 	"fmt"
-	"strconv"
 
 	"github.com/spf13/pflag"
 
-	"github.com/coord-kv/coord/internal/server/config"
+	"github.com/coord-kv/coord/internal/base/units"
 )
 
 // SizeVar defines a flag that takes a number of bytes, or a size with a unit.
@@ -31,12 +31,9 @@ func (v sizeValue[T]) Type() string { return "size" }
 func (v sizeValue[T]) String() string { return fmt.Sprint(*v.p) }
 
 func (v sizeValue[T]) Set(s string) error {
-	n, err := strconv.ParseInt(s, 0, 64) // as a flag of the type int does
-	if err != nil {
-		n, err = config.ParseSize(s)
-	}
+	n, err := units.Bytes(s)
 	if err == nil && int64(T(n)) != n {
-		err = fmt.Errorf("%s is too large", s)
+		err = errors.New("is too large")
 	}
 
 	*v.p = T(n)

@@ -2,29 +2,9 @@ package command
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 )
-
-// suggestCommands returns the commands that a user may have meant by word.
-func suggestCommands(c *cobra.Command, word string) (names []string) {
-	for _, sub := range c.Commands() {
-		if slices.Contains(sub.SuggestFor, word) {
-			names = append(names, sub.Name())
-		}
-	}
-	if len(names) > 0 {
-		return names
-	}
-
-	// Two edits turn any short word into rm, so a name must share a letter with the word.
-	c.SuggestionsMinimumDistance = 2
-	return slices.DeleteFunc(c.SuggestionsFor(word), func(name string) bool {
-		return !strings.ContainsAny(name, strings.ToLower(word))
-	})
-}
 
 // Exclusive allows only one of the flags.
 func Exclusive(c *cobra.Command, names ...string) {
@@ -46,26 +26,33 @@ func Exclusive(c *cobra.Command, names ...string) {
 	}
 }
 
+const parentAnnotation = "parent"
+
 // Parent makes c a command that only has subcommands. Without one it shows its help, and an unknown one is an error.
 func Parent(c *cobra.Command) *cobra.Command {
-	c.Args = cobra.ArbitraryArgs
+	c.Args, c.Annotations = cobra.ArbitraryArgs, map[string]string{parentAnnotation: ""}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return c.Help()
 		}
-		return NoCommand(c, args[0])
+		return NoCommand(c, args)
 	}
 	return c
 }
 
-// NoCommand returns the error for an unknown subcommand of c.
-func NoCommand(c *cobra.Command, word string) error {
-	e := &Error{Code: ExitUsage, Why: "usage: " + c.UseLine(), Next: c.CommandPath() + " --help"}
-	e.Err = fmt.Errorf("%s has no command %q", c.CommandPath(), word)
-	if near := suggestCommands(c, word); len(near) > 0 {
-		e.Why = "did you mean " + strings.Join(near, ", or ") + "?"
-	}
-	return e
+// UnknownCommand is the cause of an Error if the first of Words is no subcommand of Parent.
+type UnknownCommand struct {
+	Parent *cobra.Command
+	Words  []string
+}
+
+func (u *UnknownCommand) Error() string {
+	return fmt.Sprintf("%s has no command %q", u.Parent.CommandPath(), u.Words[0])
+}
+
+// NoCommand returns the error for words that begin with an unknown subcommand of c.
+func NoCommand(c *cobra.Command, words []string) error {
+	return UsageError(c, &UnknownCommand{c, words})
 }
 
 // NoArgs allows no arguments.
@@ -82,7 +69,7 @@ func (g *Globals) ListsAlone(c, ls *cobra.Command) *cobra.Command {
 	c.AddCommand(g.WithFlags(ls))
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) > 0 {
-			return NoCommand(c, args[0])
+			return NoCommand(c, args)
 		}
 		return ls.RunE(c, nil)
 	}

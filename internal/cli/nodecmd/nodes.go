@@ -242,6 +242,10 @@ alive, so the node is deleted or will be.`,
 			if err != nil {
 				return err
 			}
+			// Empty nodes are common, so an idle pipe, as under ssh, is no reason for a warning.
+			if has, _ := a.UnreadInput(); len(args) == 1 && has {
+				a.WarnOfEmpty("value")
+			}
 			if o.hold {
 				return o.createHeld(ctx, a, args[0], data)
 			}

@@ -4,19 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/manual"
 	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/internal/protocol/stateversion"
-	"github.com/coord-kv/coord/internal/server/config"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -197,12 +195,8 @@ hyphen, and lies directly in the directory of a recipe. Only an administrator ca
 	limit := func(p *int64, name, help string) {
 		*p = -1
 		c.Flags().Func(name, help, func(s string) (err error) {
-			n, err := strconv.ParseUint(s, 10, 63)
-			*p = int64(n)
-			if err != nil && strings.HasSuffix(name, "bytes") {
-				*p, err = config.ParseSize(s)
-			} else if err != nil {
-				err = errors.New("it must be a whole number, or 0 for no limit")
+			if *p, err = units.Named(name, s); *p < 0 {
+				return errors.New("must be a whole number, or 0 for no limit")
 			}
 			return err
 		})

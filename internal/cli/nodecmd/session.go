@@ -15,6 +15,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/op"
@@ -298,13 +299,13 @@ func (f *sessionCommands) setTTL() *cobra.Command {
 			if len(args) == 0 {
 				return command.UsageError(c, errors.New("the duration is missing, such as 1m"))
 			}
-			if _, err := time.ParseDuration(args[0]); err != nil {
-				return command.UsageError(c, fmt.Errorf("%q is not a duration such as 1m", args[0]))
+			if _, err := units.Duration(args[0]); err != nil {
+				return command.UsageError(c, fmt.Errorf("%q %w", args[0], err))
 			}
 			return f.idArgs(c, args[1:])
 		},
 		RunE: f.g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
-			ttl, _ := time.ParseDuration(args[0]) // Args has already checked it
+			ttl, _ := units.Duration(args[0]) // Args has already checked it
 			id := f.id(args[1:])
 			secret, err := a.SecretToSend(ctx, id)
 			if err != nil {

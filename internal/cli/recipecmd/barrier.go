@@ -215,6 +215,8 @@ Exit code 5: the wait took longer than --wait.`,
 				var cancel context.CancelFunc
 				ctx, cancel = context.WithTimeout(ctx, limit)
 				defer cancel()
+			} else {
+				defer a.WarnOfTimeout()()
 			}
 			err = wait(ctx, client, args[0])
 			if errors.Is(err, context.DeadlineExceeded) {

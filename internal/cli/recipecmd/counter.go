@@ -3,12 +3,12 @@ package recipecmd
 import (
 	"context"
 	"fmt"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/op"
 )
@@ -29,9 +29,9 @@ even if connections or members fail. If the command fails, the addition had no e
 
 // wholeNumber parses an argument.
 func wholeNumber(c *cobra.Command, s string) (int64, error) {
-	n, err := strconv.ParseInt(s, 10, 64)
+	n, err := units.Int[int64](s)
 	if err != nil {
-		return 0, command.UsageError(c, fmt.Errorf("%q is not a whole number", s))
+		return 0, command.UsageError(c, fmt.Errorf("%q %w", s, err))
 	}
 	return n, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/once"
+	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/internal/cli/child"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/manual"
@@ -76,6 +77,11 @@ func (o *onceFlags) run(ctx context.Context, a *command.Invocation, args []strin
 	if o.every < time.Millisecond || o.every%time.Millisecond != 0 {
 		return command.UsageError(a.Cmd, fmt.Errorf("--every %s: use at least 1ms, in whole milliseconds", o.every))
 	}
+	if wholeInterval(o.every) {
+		a.Note("--every %s loses runs if the job is scheduled at that interval, because a start can come a moment early; use %s",
+			units.FormatDuration(o.every), units.FormatDuration(o.every-min(o.every/12, time.Hour)))
+	}
+
 	name := args[0]
 	opts := []once.Option{once.Owner(o.Holder)}
 	if o.atMostOnce {
@@ -102,6 +108,12 @@ func (o *onceFlags) run(ctx context.Context, a *command.Invocation, args []strin
 			}, args[1:])
 		},
 	})
+}
+
+// wholeInterval reports whether d is a usual interval of a schedule: days, or hours that divide a day.
+func wholeInterval(d time.Duration) bool {
+	const day = 24 * time.Hour
+	return d%day == 0 || (d%time.Hour == 0 && day%d == 0)
 }
 
 // notBegun returns the result of the command if it hasn't begun a run.

@@ -50,6 +50,9 @@ from standard input.`,
 			if err != nil {
 				return command.Failed(err, "push to queue %q", args[0])
 			}
+			if has, mayGet := a.UnreadInput(); len(args) == 1 && (has || mayGet) {
+				a.WarnOfEmpty("item")
+			}
 			if a.Output == "json" {
 				a.Out.JSON(answer.Body)
 			} else {

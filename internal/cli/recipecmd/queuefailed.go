@@ -11,6 +11,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/recipe/queue"
@@ -55,7 +56,7 @@ func retryItems(g *command.Globals) *cobra.Command {
 		Short:   "Put failed items back into their queue",
 		Long:    "Put items that were set aside back into their queue, at their old places, as if nobody had taken them yet.",
 		Example: "  coord queues retry jobs 99-0000000017\n  coord queues retry jobs --all",
-	}, "put back", spec.ReturnFailedItem)
+	}, "put back", "put back", spec.ReturnFailedItem)
 }
 
 func dropItems(g *command.Globals) *cobra.Command {
@@ -64,7 +65,7 @@ func dropItems(g *command.Globals) *cobra.Command {
 		Short:   "Delete failed items",
 		Long:    "Delete items that were set aside, for good. For other items, use coord queues cancel.",
 		Example: "  coord queues drop jobs 99-0000000017\n  coord queues drop jobs --all",
-	}, "drop", spec.DropFailedItem)
+	}, "drop", "dropped", spec.DropFailedItem)
 }
 
 func cancelItems(g *command.Globals) *cobra.Command {
@@ -203,7 +204,7 @@ func settleEach(
 
 // settleFailed returns a command that does the same with some or all failed items.
 func settleFailed(
-	g *command.Globals, c *cobra.Command, what string, r spec.Route[spec.FailedName, spec.FailedSettled],
+	g *command.Globals, c *cobra.Command, what, done string, r spec.Route[spec.FailedName, spec.FailedSettled],
 ) *cobra.Command {
 	all := false
 	c.Args = func(c *cobra.Command, args []string) error {
@@ -231,7 +232,11 @@ func settleFailed(
 				break
 			}
 		}
-		return settleEach(ctx, a, args[0], ids, all, what, r, "queues failed")
+		err := settleEach(ctx, a, args[0], ids, all, what, r, "queues failed")
+		if err == nil && all {
+			a.Note("%s %s of queue %q", done, phrase.Plural(len(ids), "failed item"), args[0])
+		}
+		return err
 	})
 	c.Flags().BoolVar(&all, "all", false, "all failed items")
 	return g.WithFlags(c)

@@ -42,7 +42,7 @@ The subcommands change the cluster of a running lab, as the buttons of the page 
 	noBrowser := c.Flags().Bool("no-browser", false, "don't open the page in a browser")
 	command.Parent(c).RunE = func(c *cobra.Command, args []string) error {
 		if len(args) > 0 {
-			return command.NoCommand(c, args[0])
+			return command.NoCommand(c, args)
 		}
 		return serveLab(c, io, *listen, !*noBrowser && command.IsTerminal(io.Out))
 	}

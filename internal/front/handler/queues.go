@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/recipe/attempt"
@@ -74,8 +75,11 @@ func noQueue(err error, name string) error {
 func configureQueue(ctx context.Context, _ Request, q *queue.Queue, in *spec.QueueLimits) (*spec.QueueConfig, error) {
 	l := queue.Limits{Items: in.MaxItems, Bytes: in.MaxBytes, Attempts: in.MaxAttempts}
 	if in.RetryDelay != "" {
-		d, err := time.ParseDuration(in.RetryDelay)
-		if err != nil || d < 0 {
+		d, err := units.Duration(in.RetryDelay)
+		if err != nil {
+			return nil, op.Errorf(op.BadRequest, "retry_delay %v", err)
+		}
+		if d < 0 {
 			return nil, op.Errorf(op.BadRequest, "retry_delay must be a duration such as 5s, or 0s for no delay")
 		}
 		l.RetryDelay = cmp.Or(d, queue.NoRetryDelay)

@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/coord-kv/coord/internal/base/datafile"
+	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/protocol/acltext"
 	"github.com/coord-kv/coord/internal/protocol/jute"
@@ -182,8 +183,11 @@ func (p *parser) field(e *entry, key, value *yaml.Node) (err error) {
 			return errorAt(key.Line, "kind must be persistent, container or ttl")
 		}
 	case "ttl":
-		e.ttl, err = time.ParseDuration(value.Value)
-		if err != nil || e.ttl < time.Millisecond || e.ttl%time.Millisecond != 0 || e.ttl > jute.MaxTTL*time.Millisecond {
+		e.ttl, err = units.Duration(value.Value)
+		if err != nil {
+			return errorAt(key.Line, "ttl %v", err)
+		}
+		if e.ttl < time.Millisecond || e.ttl%time.Millisecond != 0 || e.ttl > jute.MaxTTL*time.Millisecond {
 			return errorAt(key.Line, "ttl must be a duration from 1ms to 34 years, in whole milliseconds, such as 90s or 24h")
 		}
 	case "acl":
@@ -284,11 +288,14 @@ func (p *parser) quota(n *yaml.Node) (*op.Quota, error) {
 		if i < 0 {
 			return errorAt(key.Line, "unknown field %.64q; %s", key.Value, must)
 		}
-		limit, err := strconv.ParseUint(value.Value, 10, 63)
+		limit, err := units.Named(key.Value, value.Value)
 		if err != nil {
+			return errorAt(key.Line, "%s %v", key.Value, err)
+		}
+		if limit < 0 {
 			return errorAt(key.Line, "%s must be a whole number, or 0 for no limit", key.Value)
 		}
-		*limitsOf(q)[i] = int64(limit)
+		*limitsOf(q)[i] = limit
 		return nil
 	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/datafile"
 	"github.com/coord-kv/coord/internal/base/suggest"
+	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/internal/base/userfile"
 )
 
@@ -94,7 +95,7 @@ func readText(name string) ([]byte, error) {
 	}
 	text, err := userfile.Read(name, maxFile)
 	if errors.Is(err, userfile.ErrTooLarge) {
-		return nil, fmt.Errorf("it has more than %s", showSize(maxFile))
+		return nil, fmt.Errorf("it has more than %s", units.FormatSize(maxFile))
 	}
 	return text, userfile.WithoutPath(err)
 }

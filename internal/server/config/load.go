@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/coord-kv/coord/internal/base/memory"
+	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/op"
@@ -189,12 +190,12 @@ func (c *Config) check() error {
 	}
 	c.checkZooKeeper(add)
 	if ticks := c.ElectionTimeout / c.Tick; c.ElectionTimeout%c.Tick != 0 || ticks < 5 || ticks > 100 {
-		add("election-timeout", "%s must be 5 to 100 times the tick, %s (%s)", showDuration(c.ElectionTimeout),
-			showDuration(c.Tick), c.origin("tick"))
+		add("election-timeout", "%s must be 5 to 100 times the tick, %s (%s)", units.FormatDuration(c.ElectionTimeout),
+			units.FormatDuration(c.Tick), c.origin("tick"))
 	}
 	if c.History.MemoryBytes > c.History.TotalBytes {
 		memory, total := int64(c.History.MemoryBytes), int64(c.History.TotalBytes)
-		add("history-memory", "%s is more than the maximum size of the whole history, %s (%s)", showSize(memory), showSize(total),
+		add("history-memory", "%s is more than the maximum size of the whole history, %s (%s)", units.FormatSize(memory), units.FormatSize(total),
 			c.origin("event-history-size"))
 	}
 	return e.orNil()
@@ -218,7 +219,7 @@ func (c *Config) Warnings(minSession time.Duration) (all []string) {
 	c.warnOfZooKeeper(warn)
 	c.warnOfMemory(warn, memory.Available())
 	if least := 8 * c.ElectionTimeout; least > minSession {
-		warn("sessions with a timeout below %s (eight election timeouts) may expire during an election", showDuration(least))
+		warn("sessions with a timeout below %s (eight election timeouts) may expire during an election", units.FormatDuration(least))
 	}
 	if n := len(c.Cluster); n > op.MaxVoters && c.CreateCluster && !storage.HasLog(c.DataDir) {
 		warn("if these %d members create a cluster, all become voters, but %d is the limit: list only the voters at first, "+

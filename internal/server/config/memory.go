@@ -2,6 +2,7 @@ package config
 
 import (
 	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/protocol/budget"
 )
@@ -38,7 +39,7 @@ func (c *Config) warnOfMemory(warn func(format string, args ...any), memory int6
 	} {
 		if limit.value > limit.most {
 			warn("%s is %s, but the member's %s of memory hold at most %s: lower it or add memory, or the member may be killed",
-				limit.option, showSize(limit.value), have, phrase.Mebibytes(limit.most))
+				limit.option, units.FormatSize(limit.value), have, phrase.Mebibytes(limit.most))
 		}
 	}
 	for _, limit := range []struct {
@@ -50,7 +51,7 @@ func (c *Config) warnOfMemory(warn func(format string, args ...any), memory int6
 	} {
 		if limit.value > limit.applies && limit.value != limit.usual {
 			warn("%s is %s, but only %s apply, a 32nd of the member's %s of memory: lower it or add memory",
-				limit.option, showSize(limit.value), phrase.Mebibytes(limit.applies), have)
+				limit.option, units.FormatSize(limit.value), phrase.Mebibytes(limit.applies), have)
 		}
 	}
 	if most := frontend.WatchesOf(memory); c.Limits.Subscriptions > most {

@@ -14,6 +14,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 )
@@ -276,16 +277,16 @@ type duration struct {
 	lo, hi time.Duration
 }
 
-func (v duration) String() string { return showDuration(*v.p) }
+func (v duration) String() string { return units.FormatDuration(*v.p) }
 func (v duration) Type() string   { return "duration" }
-func (v duration) bounds() string { return showDuration(v.lo) + " to " + showDuration(v.hi) }
+func (v duration) bounds() string {
+	return units.FormatDuration(v.lo) + " to " + units.FormatDuration(v.hi)
+}
 func (v duration) Set(s string) error {
-	d, err := time.ParseDuration(s)
+	d, err := units.Duration(s)
 	switch {
-	case err != nil && isNumber(s):
-		return fmt.Errorf("%s needs a unit, such as %ss or %sms", s, s, s)
 	case err != nil:
-		return fmt.Errorf("%q must be a duration such as 500ms, 15s or 1h30m", short(s))
+		return fmt.Errorf("%q %w", short(s), err)
 	case d < v.lo || d > v.hi:
 		return fmt.Errorf("%s must be %s", s, v.bounds())
 	case d%time.Millisecond != 0:
@@ -293,18 +294,6 @@ func (v duration) Set(s string) error {
 	}
 	*v.p = d
 	return nil
-}
-
-// showDuration formats a duration without the zeros that Go adds: 2m, not 2m0s.
-func showDuration(d time.Duration) string {
-	s := d.String()
-	if strings.HasSuffix(s, "m0s") {
-		s = strings.TrimSuffix(s, "0s")
-	}
-	if strings.HasSuffix(s, "h0m") {
-		s = strings.TrimSuffix(s, "0m")
-	}
-	return s
 }
 
 // size is a number of bytes between lo and hi.
@@ -317,46 +306,20 @@ func (v size[T]) String() string {
 	if *v.p == 0 && v.lo > 0 {
 		return "" // there is no default
 	}
-	return showSize(int64(*v.p))
+	return units.FormatSize(int64(*v.p))
 }
 func (v size[T]) Type() string   { return "size" }
-func (v size[T]) bounds() string { return showSize(v.lo) + " to " + showSize(v.hi) }
+func (v size[T]) bounds() string { return units.FormatSize(v.lo) + " to " + units.FormatSize(v.hi) }
 func (v size[T]) Set(s string) error {
-	n, err := ParseSize(s)
+	n, err := units.Size(s)
 	if err != nil && (s != "0" || v.lo > 0) { // 0 needs no unit
-		return err
+		return fmt.Errorf("%q %w", short(s), err)
 	}
 	if n < v.lo || n > v.hi {
 		return fmt.Errorf("%s must be %s", s, v.bounds())
 	}
 	*v.p = T(n)
 	return nil
-}
-
-var units = [...]string{"B", "KiB", "MiB", "GiB", "TiB"}
-
-// ParseSize reads a number of bytes with a unit, such as 64MiB.
-func ParseSize(s string) (int64, error) {
-	digits := strings.TrimRight(s, "BKMGTi")
-	at := slices.Index(units[:], s[len(digits):])
-	n, err := strconv.ParseInt(digits, 10, 64)
-	switch {
-	case isNumber(s):
-		return 0, fmt.Errorf("%s needs a unit, such as %sMiB or %sB", s, s, s)
-	case at < 0 || !isNumber(digits) || digits[0] == '-':
-		return 0, fmt.Errorf("%q must be a size such as 512KiB, 64MiB or 1GiB, of whole units", short(s))
-	case err != nil || n > math.MaxInt64>>(10*at):
-		return 0, fmt.Errorf("%s is too large", s)
-	}
-	return n << (10 * at), nil
-}
-
-func showSize(n int64) string {
-	at := 0
-	for at < len(units)-1 && n != 0 && n%1024 == 0 {
-		n, at = n/1024, at+1
-	}
-	return strconv.FormatInt(n, 10) + units[at]
 }
 
 // number is a number between lo and hi.
@@ -374,8 +337,11 @@ func (v number) String() string {
 func (v number) Type() string   { return "int" }
 func (v number) bounds() string { return fmt.Sprintf("%d to %d", v.lo, v.hi) }
 func (v number) Set(s string) error {
-	n, err := strconv.Atoi(s)
-	if err != nil || !isNumber(s) || n < v.lo || n > v.hi {
+	n, err := units.Int[int](s)
+	if err != nil {
+		return fmt.Errorf("%q %w (%s)", short(s), err, v.bounds())
+	}
+	if n < v.lo || n > v.hi {
 		return fmt.Errorf("%q must be a whole number from %d to %d", short(s), v.lo, v.hi)
 	}
 	*v.p = n

@@ -13,6 +13,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -243,12 +244,17 @@ func (o *Object) Flag(name string) bool {
 	return false
 }
 
-// Number reads a whole number from lo to hi, or returns def.
+// Number reads a whole number from lo to hi, or returns def. A size may be a string with a unit.
 func (o *Object) Number(name string, lo, hi, def int64) int64 {
 	raw := o.Take(name)
 	if raw == nil {
 		return def
 	}
+	if raw[0] == '"' && units.IsSize(name) {
+		text, _ := jsonString(raw)
+		return parseNumber(o, name, text, lo, hi, def)
+	}
+
 	v, err := strconv.ParseInt(string(raw), 10, 64)
 	if err != nil || v < lo || v > hi {
 		o.Fault(name, "must be a whole number from %d to %d", lo, hi)
@@ -284,10 +290,10 @@ func (o *Object) Duration(name string) time.Duration {
 
 // parseDuration returns why s is not a positive duration of whole milliseconds, "" if it is.
 func parseDuration(s string) (time.Duration, string) {
-	d, err := time.ParseDuration(s)
+	d, err := units.Duration(s)
 	switch {
 	case err != nil:
-		return 0, `must be a duration, such as "15s" or "1h30m"`
+		return 0, err.Error()
 	case d <= 0:
 		return 0, "must be longer than nothing"
 	case d%time.Millisecond != 0:

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/op"
 )
@@ -177,12 +178,20 @@ func (q *Query) Number(name string, lo, hi, def int64) int64 {
 	if !ok {
 		return def
 	}
-	v, err := strconv.ParseInt(s, 10, 64)
-	if err != nil || v < lo || v > hi {
-		q.Faults.Add(name, "must be a whole number from %d to %d", lo, hi)
-		return def
+	return parseNumber(q, name, s, lo, hi, def)
+}
+
+// parseNumber reads the text of a count or size from lo to hi, or returns def.
+func parseNumber(p Source, name, s string, lo, hi, def int64) int64 {
+	switch v, err := units.Named(name, s); {
+	case err != nil:
+		p.Fault(name, "%v (%d to %d)", err, lo, hi)
+	case v < lo || v > hi:
+		p.Fault(name, "must be a whole number from %d to %d", lo, hi)
+	default:
+		return v
 	}
-	return v
+	return def
 }
 
 // Zxid reads a zxid. It may be repeated, because programs add the token to the URL of a renewal,
@@ -223,8 +232,10 @@ func (q *Query) Patience(name string) *time.Duration {
 	if !ok {
 		return nil
 	}
-	d, err := time.ParseDuration(s)
-	if err != nil || d < 0 || d > q.MaxWait {
+	d, err := units.Duration(s)
+	if err != nil {
+		q.Faults.Add(name, "%v", err)
+	} else if d < 0 || d > q.MaxWait {
 		q.Faults.Add(name, `must be a duration from "0s" to %q`, q.MaxWait)
 	}
 	return &d

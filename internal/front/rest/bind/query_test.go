@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -44,5 +45,24 @@ func TestParamsBounded(t *testing.T) {
 	}
 	if _, err := parseParams(strings.Repeat("a&", maxParams), nil); err != errParams {
 		t.Errorf("%v", err)
+	}
+}
+
+// TestUnits: queries and bodies take durations and sizes as people write them.
+func TestUnits(t *testing.T) {
+	q := new(Query)
+	if err := q.Parse("ttl=1d&max_bytes=16Mi&limit=010"); err != nil {
+		t.Fatal(err)
+	}
+	o, err := ParseObject([]byte(`{"ttl": "24 hours", "max_bytes": "16mib", "limit": 10}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, p := range []Source{q, o} {
+		got := fmt.Sprint(p.Duration("ttl"), p.Number("max_bytes", 1, 1<<30, 0), p.Number("limit", 1, 100, 0))
+		if want := "24h0m0s 16777216 10"; got != want {
+			t.Errorf("%T gives %s, want %s", p, got, want)
+		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -103,7 +104,7 @@ func (o *Object) Patience(name string) *time.Duration {
 		return nil
 	}
 	s := o.Text(name)
-	d, err := time.ParseDuration(s)
+	d, err := units.Duration(s)
 	if err != nil || d != 0 {
 		var why string
 		d, why = parseDuration(s)

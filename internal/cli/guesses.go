@@ -1,0 +1,148 @@
+package cli
+
+// A guess is what users of flock, etcdctl, consul, redis-cli or zkCli.sh type, with what leads them
+// to ours. Guesses aren't aliases: few mean exactly the same here, and an alias stays for ever.
+type guess struct {
+	in    string // commands, separated by commas; "" for every command that has what is meant
+	typed string // alternatives, separated by commas; a flag has one dash, however it is typed
+	meant string // a flag, or a command below the one that was typed; may be empty
+	note  string
+}
+
+// anyArgument stands for an argument that a command doesn't take.
+const anyArgument = "*"
+
+const (
+	top     = "coord" // as guess.in
+	locking = "lock, locks acquire"
+	writing = "set, create"
+	holding = "lock, elect, barrier, once, queues pop, groups join"
+
+	fromOthers = "coord manual coming-from translates the commands of other tools"
+)
+
+// guesses has the more special of two matching rows first.
+var guesses = []guess{
+	// Commands for data.
+	{top, "kv put, put, write, update, hset, hmset", "set PATH VALUE", ""},
+	{top, "kv get, read, cat, hget", "get PATH", ""},
+	{top, "kv delete, del, unset, unlink, hdel", "rm PATH", ""},
+	{top, "deleteall, rmr, flushdb, flushall", "rm -R PATH", ""},
+	{top, "kv export", "export PATH", ""},
+	{top, "kv import", "import PATH FILE", ""},
+	{top, "kv", "", "keys are nodes: use coord get, set, ls or rm"},
+	{top, "children, keys, scan, hkeys, dir, find", "ls PATH", "-R includes everything below the node"},
+	{top, "mget, hgetall, hvals", "tree PATH --values", ""},
+	{top, "mset, multi, exec, transaction, cas", "txn", "one node needs only coord set --if-version"},
+	{top, "mk, mkdir, touch, add, setnx", "create PATH VALUE", ""},
+	{top, "setex, psetex", "set PATH VALUE --ttl 60s", ""},
+	{top, "expire, pexpire, expireat, persist", "set PATH VALUE --ttl 60s", "only a new node can get a TTL"},
+	{top, "ttl, pttl, exists, type, strlen", "stat PATH", ""},
+	{top, "cp, copy, mv, rename, make-mirror", "", "to copy a subtree: coord export FROM | coord import TO -"},
+	{top, "subscribe, psubscribe, monitor, tail, addwatch", "watch PATH", ""},
+	{top, "publish, event", "set PATH VALUE", "subscribers run coord watch PATH"},
+	{top, "getacl", "acls show PATH", ""},
+	{top, "setacl", "acls set PATH ENTRY", ""},
+	{top, "setquota, listquota, delquota", "quotas", ""},
+
+	// Commands for recipes.
+	{top, "incr, incrby, increment", "counters add NAME N", ""},
+	{top, "decr, decrby, decrement", "counters add NAME -- -1", ""},
+	{top, "lpush, rpush, xadd, push, enqueue", "queues push NAME ITEM", ""},
+	{top, "lpop, rpop, blpop, brpop, xread, xreadgroup, pop, dequeue", "queues pop NAME", ""},
+	{top, "llen, lrange, xlen", "queues show NAME", ""},
+	{top, "unlock, release", "locks release NAME", "coord locks break takes a lock from another holder"},
+	{top, "flock, mutex, acquire", "lock NAME -- CMD", ""},
+	{top, "semaphore", "lock NAME --limit N -- CMD", ""},
+	{top, "jobs, cron", "once", ""},
+	{top, "register", "services register NAME --port PORT", ""},
+	{top, "catalog nodes, peers, operator raft, operator", "members", ""},
+	{top, "catalog, resolve", "services ls", "coord services show NAME lists the instances of one"},
+	{top + ", services", "deregister", "", "an instance is removed when its coord services register ends"},
+	{"locks", "unlock, rm, delete, del", "release NAME", "coord locks break takes a lock from another holder"},
+	{"queues", "add, put, send, enqueue, create", "push NAME ITEM", ""},
+	{"queues", "get, take, receive, consume, dequeue", "pop NAME", ""},
+	{"queues", "purge, clear", "rm NAME", ""},
+	{"counters", "incr, inc, increment, decr", "add NAME N", ""},
+	{"leases, sessions", "renew, refresh", "keepalive ID", ""},
+	{"leases, sessions", "timetolive, ttl", "show ID", ""},
+	{"leases", "create, new, open", "grant --ttl 60s", ""},
+	{"sessions", "create, new, grant", "open --ttl 60s", ""},
+	{"", "put, write, update, create", "set", ""},
+	{"", "del, unset, destroy", "rm", ""},
+	{"", "read, cat, show", "get", ""},
+	{"", "get, read, info, describe, status", "show", ""},
+	{"", "create, new", "add", ""},
+	{"", "stop, kill, abort", "fail", ""},
+
+	// Commands for operators.
+	{top, "leader, health, cluster, info, endpoint, ping, dbsize", "status", ""},
+	{top, "alarm", "doctor", ""},
+	{top, "snapshot restore", "restore FILE", ""},
+	{top, "snapshot status, snapshot inspect", "backup verify FILE", ""},
+	{top, "snapshot, dump, save, bgsave", "backup FILE", ""},
+	{top, "move-leader", "members lead NAME", ""},
+	{top, "join", "members add NAME", ""},
+	{top, "leave, force-leave", "members rm NAME", ""},
+	{top, "compact, compaction, defrag", "", "members free their disk space by themselves"},
+	{top, "user, users, token, auth, login", "accounts", ""},
+	{top, "role, policy", "rules", ""},
+	{top, "validate", "check-config FILE", ""},
+	{top, "start, run", "dev", ""},
+	{top, "server, agent", "serve", ""},
+	{top, "select", "contexts use NAME", "applications share a cluster by using different subtrees"},
+	{"backup", "save, create", "", "coord backup FILE saves a backup"},
+	{"backup", "restore", "", "use coord restore FILE"},
+	{"acls", "bootstrap, token, policy, role", "", "use coord accounts for tokens, and coord rules for permissions"},
+
+	// Flags of flock, and of the locks of consul and etcdctl.
+	{locking, "-n", "--try", "for Consul's semaphore, use --limit N"},
+	{"", "-n, -nb, -nonblock, -nonblocking, -no-wait", "--try", ""},
+	{holding + ", " + locking, "-w", "--wait 30s", ""},
+	{locking, "-s", "--shared", ""},
+	{locking, "-x, -exclusive", "", "a lock is exclusive unless you give --shared"},
+	{locking, "-u, -unlock", "", "a lock is released when its program ends, or by coord locks release"},
+	{holding, "-c, -command", "--shell -- 'CMD'", ""},
+	{holding, "-child-exit-code, -pass-stdin", "", "the program always gets standard input, and decides the exit code"},
+	{locking, "-name", "--owner NAME", ""},
+	{"elect", "-l, -listen", "", "to observe an election, use coord elections watch NAME"},
+
+	// Flags and arguments for data.
+	{"get", "-prefix, -recurse, -recursive, -r, -from-key", "", "for a subtree, use coord tree PATH --values"},
+	{"get", "-keys, -keys-only, -count-only", "", "to list nodes, use coord ls PATH"},
+	{"get", "-w, -watch", "--output json", "to wait for a change, use coord watch PATH"},
+	{"get", "-s, -detailed", "--stat", ""},
+	{"get", "-print-value-only", "--raw", ""},
+	{"rm", "-rf, -fr", "--recursive --yes", ""},
+	{"", "-r, -recurse, -prefix", "--recursive", ""},
+	{"", "-rev, -revision", "--at ZXID", ""},
+	{"", "-rev, -revision, -index", "--since ZXID", "it starts after that change, not with it"},
+	{"watch", "-type, -key", "", "name the node as an argument, and add -R for its subtree"},
+	{"set", "-nx, nx, -if-not-exists", "", "coord create writes only if the node doesn't exist"},
+	{"set", "-xx, xx", "--if-version N", "it writes only if the node exists with that version"},
+	{writing, "-ex, -px, ex, px, -expire", "--ttl 60s", ""},
+	{writing, "-lease, -acquire", "", "for a node that ends with a lease, use coord create --ephemeral --session ID"},
+	{writing + ", queues push", "-f, -file, -x", "", `"-" reads the value from standard input: add - < FILE`},
+	{"", "-cas, -modify-index", "--if-match ETAG", "coord stat shows the ETag"},
+	{"", "-version", "--if-version N", ""},
+	{"", "-f, -force", "--yes", ""},
+	{"leases grant, sessions open", anyArgument, "--ttl 60s", ""},
+	{"services register", "-name", "", "the name is an argument: coord services register NAME --port PORT"},
+	{"dev, serve", "-p, -bind, -client, -listen-client-urls", "--listen HOST:PORT", ""},
+
+	// Global flags.
+	{top, "-version", "", "use coord version"},
+	{"", "-json, -format, -w, -write-out, -detailed", "--output json", ""},
+	{"", "-raw", "--output raw", ""},
+	{"", "-stale", "--consistency eventual", ""},
+	{"", "-consistent", "--consistency linearizable", "that is the default"},
+	{"", "-http-addr, -host, -port, -p, -u, -url, -addr, -address, -server", "--endpoints HOST:PORT", ""},
+	{"", "-token, -a, -pass, -password", "--token-file FILE", "or set COORD_TOKEN; others can see a command line"},
+	{"", "-command-timeout, -dial-timeout", "--timeout 10s", ""},
+	{"", "-ca-file, -ca", "--cacert FILE", ""},
+	{"", "-client-cert", "--cert FILE", ""},
+	{"", "-key, -client-key", "--cert-key FILE", ""},
+	{"", "-tls, -insecure, -insecure-skip-tls-verify", "--cacert FILE", "an endpoint with https:// is always verified"},
+	{"", "-datacenter", "--context NAME", ""},
+	{"", "-debug", "--verbose", ""},
+}
