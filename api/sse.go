@@ -58,12 +58,34 @@ func isEventSource(h http.Header) bool {
 // retryLater answers an EventSource whose watch can't begin at the moment. After any status other than 200, an EventSource
 // doesn't reconnect, and its page would get no events even after the problem is solved. After an empty stream, it reconnects.
 func (w *watching) retryLater(err error) {
-	if v, _, _, ok := w.c.s.backend.ViewNow(op.ReadOptions{Level: op.Eventual}); ok && v != nil && w.from == "" {
-		w.since = v.Zxid()
-	}
+	b := fmt.Appendf(nil, "retry: 1000\n: %s\n", problem.Of(err).What.Code)
 	w.pos = w.since
+
+	// An old state is good enough: from an earlier position, the client only gets more changes.
+	v, _, _, ok := w.c.s.backend.ViewNow(op.ReadOptions{Level: op.Eventual})
+	if ok && v != nil && w.from == "" {
+		w.pos = v.Zxid()
+		b = w.endOpening(b)
+	} else {
+		b = append(b, '\n')
+	}
+
 	w.setPosition()
-	w.c.respond(http.StatusOK, string(eventFormat), fmt.Appendf(nil, "retry: 1000\n: %s\n\n", problem.Of(err).What.Code))
+	w.c.respond(http.StatusOK, string(eventFormat), b)
+}
+
+// endOpening ends the first message of a stream, and gives a position to a client that has none.
+// Otherwise the client would reconnect at a later "now", and miss changes.
+func (w *watching) endOpening(b []byte) []byte {
+	switch {
+	case w.from != "" || w.initial: // with an id, a reconnect would skip the initial state
+		return append(b, '\n')
+	case isEventSource(w.c.r.Header): // some libraries ignore an id without data
+		return w.appendBookmark(append(b, '\n'))
+	}
+
+	// A script around curl may take the first data for a change.
+	return appendID(b, w.pos)
 }
 
 // follow writes the initial state, and then events as they happen.
@@ -125,12 +147,7 @@ func (w *watching) sendOpening() error {
 		w.page = nil // nothing would count it while the stream waits
 	}
 
-	first := []byte("retry: 1000\n\n")
-	if w.from == "" && !w.initial {
-		// Without an id, an EventSource would reconnect at a later "now", and miss changes.
-		first = appendID([]byte("retry: 1000\n"), w.pos)
-	}
-	if err := w.send(first); err != nil {
+	if err := w.send(w.endOpening([]byte("retry: 1000\n"))); err != nil {
 		return err
 	}
 

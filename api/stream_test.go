@@ -168,6 +168,41 @@ func TestEventStreamBeginsWithID(t *testing.T) {
 	})
 }
 
+// TestEventSourceGetsPosition: some libraries ignore an id without data, so an EventSource gets its
+// first position in a bookmark, also from a member that refuses it. No bookmark may replace a
+// position that the client has, or keep it from getting the initial state.
+func TestEventSourceGetsPosition(t *testing.T) {
+	const bookmark = `event: bookmark | data: {"zxid":"1"} | id: 1`
+	const change = `event: change | data: {"zxid":"2","events":[` +
+		`{"zxid":"2","type":"changed","path":"/a","kind":"persistent","version":1,"data":"2"}]} | id: 2`
+
+	inBubble(t, Limits{}, func(b *bubble) {
+		expect := func(query, header string, want ...string) {
+			t.Helper()
+			c := b.ask("/v1/watch/a"+query, "Accept: text/event-stream", "Cache-Control: no-cache", header)
+			defer c.conn.Close()
+			c.head().expect(want...)
+		}
+		b.write(set("/a", "1"))
+		expect("", "Last-Event-ID:", "retry: 1000", bookmark)
+
+		b.m.setStale(errCutOff)
+		const refused = "retry: 1000 | : no_leader"
+		expect("", "Last-Event-ID:", refused, bookmark, "end")
+		expect("", "Last-Event-ID: 0", refused, "end")
+		expect("?since=0", "Last-Event-ID:", refused, "end")
+		b.m.setStale(nil)
+
+		b.write(set("/a", "2"))
+		expect("", "Last-Event-ID: 1", "retry: 1000", change)
+		expect("?since=1", "Last-Event-ID:", "retry: 1000", change)
+
+		b.m.tell(func() { b.m.lagging = true })
+		b.write(set("/a", "3"))
+		expect("?initial", "Last-Event-ID:", "retry: 1000 | : timeout", "end")
+	})
+}
+
 // TestRequestTimeout: a request that can't be answered ends when its time is over.
 func TestRequestTimeout(t *testing.T) {
 	for path, trouble := range map[string]func(m *member){

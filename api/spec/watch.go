@@ -22,8 +22,9 @@ var (
 			"changed again.\n\n" +
 			"A long poll responds with the next changes, or after `wait` with none.\n\n" +
 			"With `Accept: text/event-stream`, the response is a stream of messages whose ids are zxids: `change` (one transaction), " +
-			"`bookmark` (the zxid, after 5 s without events), `initial` (the state) and `reset` (the watch can't continue, and the " +
-			"stream ends). `Last-Event-ID` overrides `since`.",
+			"`bookmark` (the zxid, after 5 s without events, and as the first position of an `EventSource`), " +
+			"`initial` (the state) and `reset` (the watch can't continue, and the stream ends). " +
+			"`Last-Event-ID` overrides `since`.",
 		Answer: "The events; none if the wait is over.", Formats: []string{"text/event-stream"},
 	})
 	WebSocket = newRoute[None, None](Info{
