@@ -10,9 +10,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
+	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/protocol/acltext"
 	"github.com/coord-kv/coord/op"
 )
@@ -194,13 +194,13 @@ func jsonNode(name string, fields []field) string {
 func jsonValue(value any) string {
 	switch v := value.(type) {
 	case string:
-		return quote(v)
+		return userfile.Quote(v)
 	case uint64:
 		return fmt.Sprint(v)
 	case []string:
 		var quoted []string
 		for _, s := range v {
-			quoted = append(quoted, quote(s))
+			quoted = append(quoted, userfile.Quote(s))
 		}
 		return "[" + strings.Join(quoted, ", ") + "]"
 	case op.Quota:
@@ -208,30 +208,12 @@ func jsonValue(value any) string {
 	case PrefixQuotas:
 		var lines []string
 		for _, prefix := range v.names() {
-			lines = append(lines, "      "+quote(prefix)+": "+jsonValue(v[prefix]))
+			lines = append(lines, "      "+userfile.Quote(prefix)+": "+jsonValue(v[prefix]))
 		}
 		return "{\n" + strings.Join(lines, ",\n") + "\n    }"
 	}
 	return "null"
 }
-
-// quote returns a string of both JSON and YAML. It escapes invisible characters, which editors may change.
-func quote(s string) string {
-	b := append(make([]byte, 0, len(s)+2), '"')
-	for _, r := range s {
-		switch i := strings.IndexRune("\"\\\n\r\t", r); {
-		case i >= 0:
-			b = append(b, '\\', `"\nrt`[i])
-		case r <= 0xffff && invisible(r):
-			b = fmt.Appendf(b, `\u%04x`, r)
-		default:
-			b = utf8.AppendRune(b, r)
-		}
-	}
-	return string(append(b, '"'))
-}
-
-func invisible(r rune) bool { return !unicode.IsPrint(r) || r == utf8.RuneError }
 
 // longestKey is the maximum length of a key that YAML allows without a question mark before it.
 const longestKey = 1000
@@ -299,7 +281,7 @@ func yamlValue(value any, indent string) string {
 // fitsBlock reports whether lines can be written as they are, and survive an editor that trims their ends.
 func fitsBlock(s string) bool {
 	return s != "" && s == strings.TrimSpace(s) && !strings.Contains(s, " \n") && !strings.Contains(s, "\t\n") &&
-		!strings.ContainsFunc(s, func(r rune) bool { return invisible(r) && r != '\n' && r != '\t' })
+		!strings.ContainsFunc(s, func(r rune) bool { return userfile.Invisible(r) && r != '\n' && r != '\t' })
 }
 
 var (
@@ -312,8 +294,8 @@ func yamlString(s string) string {
 	switch {
 	case len(s) <= longestKey && plain.MatchString(s) && !slices.Contains(keywords, strings.ToLower(s)):
 		return s
-	case strings.ContainsAny(s, `"\`) && !strings.ContainsFunc(s, invisible):
+	case strings.ContainsAny(s, `"\`) && !strings.ContainsFunc(s, userfile.Invisible):
 		return "'" + strings.ReplaceAll(s, "'", "''") + "'"
 	}
-	return quote(s)
+	return userfile.Quote(s)
 }

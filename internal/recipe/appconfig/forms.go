@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -116,15 +117,14 @@ func quote(value string) string {
 	return "'" + strings.ReplaceAll(value, "'", `'\''`) + "'"
 }
 
-// YAML formats values as a mapping of strings. JSON strings are valid in YAML.
+// YAML formats values as a mapping of strings.
 func YAML(values map[string]string) []byte {
 	if len(values) == 0 {
 		return []byte("{}\n")
 	}
 	var b []byte
 	for _, key := range slices.Sorted(maps.Keys(values)) {
-		b = append(append(b, marshal(key)...), ": "...)
-		b = append(append(b, marshal(values[key])...), '\n')
+		b = append(b, userfile.Quote(key)+": "+userfile.Quote(values[key])+"\n"...)
 	}
 	return b
 }
