@@ -221,7 +221,7 @@ func moved(err error) bool {
 }
 
 // Rollback restores all values of an earlier version in one transaction, as a new version, which it returns. The error
-// is coord.ErrNoNode if the earlier version is no longer stored.
+// is coord.ErrNoNode if the earlier version isn't stored.
 func Rollback(ctx context.Context, c Source, app string, number int64, opts ...CommitOption) (Version, error) {
 	return rollback(ctx, c, app, number, change(opts))
 }

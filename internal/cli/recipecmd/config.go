@@ -96,7 +96,7 @@ func configGet(g *command.Globals) *cobra.Command {
 Variables such as PATH, which could run other programs, are left out. -o yaml prints a file for coord config set -f.
 -o raw prints the exact bytes of one value.
 
-Exit code 3: the configuration or the key doesn't exist, or the version is no longer stored. eval ignores the exit
+Exit code 3: the configuration or the key doesn't exist, or the version isn't stored. eval ignores the exit
 code, so store the assignments in a variable first, as in the example.`,
 		Example: `  coord config get shop
   coord config get shop limit
@@ -488,7 +488,7 @@ writes are undone; give VERSION if that version is the first, or has changed the
 own change is undone, and earlier direct writes stay; a second rollback then repeats the change. With --key, only
 direct writes to those keys count; without any, the keys get their values from the version before the newest.
 
-Exit code 3: the version is no longer stored.`,
+Exit code 3: the version isn't stored.`,
 		Example: "  coord config rollback shop 3 -m '50 was too much'\n  coord config rollback shop 3 --key limit",
 		Args:    appArgs(0, 1, ""),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) (err error) {

@@ -320,7 +320,7 @@ func (s *Settings) At(ctx context.Context, app string, number int64, o op.ReadOp
 	path := versionPath(op.Join(Dir, app), number)
 	res, err := s.conn.Read(ctx, &op.Subtree{Path: path}, o)
 	if err != nil {
-		return Config{}, noVersion(err, app, number)
+		return Config{}, s.noVersion(ctx, err, app, number)
 	}
 	v, _ := parseRecord(res.Nodes[0].Data, res.Nodes[0].Stat.Ctime, res.Nodes[0].Stat.Czxid)
 	c := Config{Version: v, Values: map[string]string{}, Zxid: res.Zxid}
@@ -332,16 +332,39 @@ func (s *Settings) At(ctx context.Context, app string, number int64, o op.ReadOp
 			return c, nil
 		}
 	}
-	return Config{}, noVersion(&op.Error{Code: op.NoNode, Outcome: op.Decided, Path: path}, app, number)
+	return Config{}, s.noVersion(ctx, &op.Error{Code: op.NoNode, Outcome: op.Decided, Path: path}, app, number)
 }
 
-func noVersion(err error, app string, number int64) error {
+// noVersion adds the cause to a no_node error. The application's node has the newest number.
+func (s *Settings) noVersion(ctx context.Context, err error, app string, number int64) error {
 	e, ok := errors.AsType[*op.Error](err)
 	if !ok || e.Code != op.NoNode {
 		return err
 	}
+
 	out := *e
-	out.Detail = fmt.Sprintf("version %d of %s is no longer stored", number, app)
+	if number < 1 {
+		out.Detail = fmt.Sprintf("%s has no version %d; versions begin at 1", app, number)
+		return &out
+	}
+
+	var newest int64
+	o := op.ReadOptions{Level: op.Eventual, MinZxid: e.Zxid}
+	res, err := s.conn.Read(ctx, &op.Get{Path: op.Join(Dir, app)}, o)
+	if err == nil {
+		newest = versionOf(res.Data, res.Stat).Number
+	}
+
+	switch {
+	case err != nil && !errors.Is(err, &op.Error{Code: op.NoNode}):
+		out.Detail = fmt.Sprintf("version %d of %s isn't stored", number, app)
+	case newest == 0:
+		out.Detail = app + " has no versions"
+	case number > newest:
+		out.Detail = fmt.Sprintf("%s has no version %d; the newest is %d", app, number, newest)
+	default:
+		out.Detail = fmt.Sprintf("version %d of %s is no longer stored", number, app)
+	}
 	return &out
 }
 

@@ -135,7 +135,7 @@ func (x *Change) check() error {
 const Previous = -1
 
 // Rollback restores the values of an earlier version, which may be Previous, as a new version. It ignores Values and Replace of
-// the change. The error is no_node if the version is no longer stored. See also Commit.
+// the change. The error is no_node if the version isn't stored. See also Commit.
 func (s *Settings) Rollback(ctx context.Context, app string, number int64, x Change) (Committed, error) {
 	return s.commit(ctx, app, x, func(c *current, x *Change) (err error) {
 		var old Config
