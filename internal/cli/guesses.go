@@ -1,5 +1,12 @@
 package cli
 
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
 // A guess is what users of flock, etcdctl, consul, redis-cli or zkCli.sh type, with what leads them
 // to ours. Guesses aren't aliases: few mean exactly the same here, and an alias stays for ever.
 type guess struct {
@@ -17,32 +24,35 @@ const (
 	locking = "lock, locks acquire"
 	writing = "set, create"
 	holding = "lock, elect, barrier, once, queues pop, groups join"
-
-	fromOthers = "coord manual coming-from translates the commands of other tools"
+	waiting = "lock, locks acquire, elect, barrier, queues pop, barriers wait, latches wait"
 )
 
 // guesses has the more special of two matching rows first.
 var guesses = []guess{
 	// Commands for data.
-	{top, "kv put, put, write, update, hset, hmset", "set PATH VALUE", ""},
-	{top, "kv get, read, cat, hget", "get PATH", ""},
-	{top, "kv delete, del, unset, unlink, hdel", "rm PATH", ""},
-	{top, "deleteall, rmr, flushdb, flushall", "rm -R PATH", ""},
-	{top, "kv export", "export PATH", ""},
-	{top, "kv import", "import PATH FILE", ""},
+	{top, "kv put, put, write, update", "set /PATH VALUE --parents", ""},
+	{top, "hset, hmset", "set /KEY/FIELD VALUE --parents", ""},
+	{top, "hget", "get /KEY/FIELD", ""},
+	{top, "kv get, read, cat", "get /PATH", ""},
+	{top, "kv delete, del, unset, unlink, hdel", "rm /PATH", "it takes one path"},
+	{top, "deleteall, rmr, flushdb, flushall", "rm -R /PATH", ""},
+	{top, "kv export", "export /PATH", ""},
+	{top, "kv import, apply", "import /PATH FILE", ""},
 	{top, "kv", "", "keys are nodes: use coord get, set, ls or rm"},
-	{top, "children, keys, scan, hkeys, dir, find", "ls PATH", "-R includes everything below the node"},
-	{top, "mget, hgetall, hvals", "tree PATH --values", ""},
-	{top, "mset, multi, exec, transaction, cas", "txn", "one node needs only coord set --if-version"},
-	{top, "mk, mkdir, touch, add, setnx", "create PATH VALUE", ""},
-	{top, "setex, psetex", "set PATH VALUE --ttl 60s", ""},
-	{top, "expire, pexpire, expireat, persist", "set PATH VALUE --ttl 60s", "only a new node can get a TTL"},
-	{top, "ttl, pttl, exists, type, strlen", "stat PATH", ""},
+	{top, "children, keys, scan, hkeys, dir, find", "ls /PATH", "it has no patterns; -R includes everything below the node"},
+	{top, "mget, hgetall, hvals", "tree /PATH --values", ""},
+	{top, "mset, multi, exec, transaction", "txn -f FILE", "its help has an example"},
+	{top, "cas", "set /PATH VALUE --if-version N", ""},
+	{top, "mk, mkdir, touch, add, setnx", "create /PATH VALUE", ""},
+	{top, "setex, psetex", "set /PATH VALUE --ttl 60s", ""},
+	{top, "expire, pexpire, expireat, persist", "set /PATH VALUE --ttl 60s", "only a new node can get a TTL, so remove the old one first"},
+	{top, "ttl, pttl", "stat /PATH", "a node expires at its mtime plus its ttl"},
+	{top, "exists, type, strlen, describe", "stat /PATH", ""},
 	{top, "cp, copy, mv, rename, make-mirror", "", "to copy a subtree: coord export FROM | coord import TO -"},
-	{top, "subscribe, psubscribe, monitor, tail, addwatch", "watch PATH", ""},
-	{top, "publish, event", "set PATH VALUE", "subscribers run coord watch PATH"},
-	{top, "getacl", "acls show PATH", ""},
-	{top, "setacl", "acls set PATH ENTRY", ""},
+	{top, "subscribe, psubscribe, monitor, tail, addwatch", "watch /PATH", ""},
+	{top, "publish, event", "set /PATH VALUE", "subscribers run coord watch /PATH"},
+	{top, "getacl", "acls show /PATH", ""},
+	{top, "setacl", "acls set /PATH ENTRY", ""},
 	{top, "setquota, listquota, delquota", "quotas", ""},
 
 	// Commands for recipes.
@@ -63,8 +73,9 @@ var guesses = []guess{
 	{"queues", "add, put, send, enqueue, create", "push NAME ITEM", ""},
 	{"queues", "get, take, receive, consume, dequeue", "pop NAME", ""},
 	{"queues", "purge, clear", "rm NAME", ""},
-	{"counters", "incr, inc, increment, decr", "add NAME N", ""},
-	{"leases, sessions", "renew, refresh", "keepalive ID", ""},
+	{"counters", "incr, inc, increment", "add NAME N", ""},
+	{"counters", "decr, dec, decrement", "add NAME -- -1", ""},
+	{"leases, sessions", "renew, refresh, keep-alive", "keepalive ID", "it renews once, or with --hold for ever, and needs COORD_SESSION_SECRET"},
 	{"leases, sessions", "timetolive, ttl", "show ID", ""},
 	{"leases", "create, new, open", "grant --ttl 60s", ""},
 	{"sessions", "create, new, grant", "open --ttl 60s", ""},
@@ -85,58 +96,72 @@ var guesses = []guess{
 	{top, "join", "members add NAME", ""},
 	{top, "leave, force-leave", "members rm NAME", ""},
 	{top, "compact, compaction, defrag", "", "members free their disk space by themselves"},
+	{top, "user add", "accounts add ACCOUNT", ""},
 	{top, "user, users, token, auth, login", "accounts", ""},
-	{top, "role, policy", "rules", ""},
+	{top, "role, policy", "rules set /PATH ACCOUNT=read", ""},
 	{top, "validate", "check-config FILE", ""},
 	{top, "start, run", "dev", ""},
 	{top, "server, agent", "serve", ""},
 	{top, "select", "contexts use NAME", "applications share a cluster by using different subtrees"},
 	{"backup", "save, create", "", "coord backup FILE saves a backup"},
 	{"backup", "restore", "", "use coord restore FILE"},
-	{"acls", "bootstrap, token, policy, role", "", "use coord accounts for tokens, and coord rules for permissions"},
+	{"acls", "bootstrap, token, policy, role", "", "coord accounts add ACCOUNT creates a token; coord rules set /PATH ACCOUNT=read permits"},
 
 	// Flags of flock, and of the locks of consul and etcdctl.
 	{locking, "-n", "--try", "for Consul's semaphore, use --limit N"},
+	{waiting, "-w, -timeout", "--wait 30s", "--timeout limits only each request"},
 	{"", "-n, -nb, -nonblock, -nonblocking, -no-wait", "--try", ""},
-	{holding + ", " + locking, "-w", "--wait 30s", ""},
 	{locking, "-s", "--shared", ""},
 	{locking, "-x, -exclusive", "", "a lock is exclusive unless you give --shared"},
 	{locking, "-u, -unlock", "", "a lock is released when its program ends, or by coord locks release"},
-	{holding, "-c, -command", "--shell -- 'CMD'", ""},
+	{holding, "-c, -command", "--shell -- 'CMD'", "-c is --context"},
+	{"lock", "-o, -close", "", "it is --output here; the lock belongs to coord, so the program needn't close it"},
+	{"elect", anyArgument, "", "a value for others goes into --value TEXT, and a leader runs a program"},
 	{holding, "-child-exit-code, -pass-stdin", "", "the program always gets standard input, and decides the exit code"},
 	{locking, "-name", "--owner NAME", ""},
 	{"elect", "-l, -listen", "", "to observe an election, use coord elections watch NAME"},
 
 	// Flags and arguments for data.
-	{"get", "-prefix, -recurse, -recursive, -r, -from-key", "", "for a subtree, use coord tree PATH --values"},
-	{"get", "-keys, -keys-only, -count-only", "", "to list nodes, use coord ls PATH"},
-	{"get", "-w, -watch", "--output json", "to wait for a change, use coord watch PATH"},
+	{"get", "-prefix, -recurse, -recursive, -r, -from-key", "", "for a subtree, use coord tree /PATH --values"},
+	{"get", "-keys, -keys-only, -separator, -limit", "", "to list nodes, use coord ls /PATH -R --limit N"},
+	{"get", "-count-only", "", "coord stat /PATH counts the children"},
+	{top, "-scan, -pattern", "", "coord ls / -R lists all nodes; filter them with grep"},
+	{"rm", anyArgument, "", "it takes one path; coord txn deletes several at once"},
+	{"get", "-w, -watch", "--output json", "to wait for a change, use coord watch /PATH"},
 	{"get", "-s, -detailed", "--stat", ""},
 	{"get", "-print-value-only", "--raw", ""},
 	{"rm", "-rf, -fr", "--recursive --yes", ""},
 	{"", "-r, -recurse, -prefix", "--recursive", ""},
 	{"", "-rev, -revision", "--at ZXID", ""},
 	{"", "-rev, -revision, -index", "--since ZXID", "it starts after that change, not with it"},
-	{"watch", "-type, -key", "", "name the node as an argument, and add -R for its subtree"},
+	{"watch", "-type, -key", "", "write coord watch /PATH, with -R for its subtree, and --exec CMD for a program"},
+	{"", "-n, -count, -max-count", "--limit N", ""},
 	{"set", "-nx, nx, -if-not-exists", "", "coord create writes only if the node doesn't exist"},
 	{"set", "-xx, xx", "--if-version N", "it writes only if the node exists with that version"},
 	{writing, "-ex, -px, ex, px, -expire", "--ttl 60s", ""},
-	{writing, "-lease, -acquire", "", "for a node that ends with a lease, use coord create --ephemeral --session ID"},
+	{writing, "-lease", "", "use coord create /PATH VALUE --ephemeral --session ID, with COORD_SESSION_SECRET set"},
+	{writing, "-acquire, -release", "", "use coord locks acquire NAME, or coord elect NAME -- CMD"},
+	{writing, "-prev-kv", "", "coord history /PATH shows old values, if the members keep a journal"},
+	{writing, "-base64", "", "decode the value with base64 -d, and pipe it into coord set /PATH -"},
 	{writing + ", queues push", "-f, -file, -x", "", `"-" reads the value from standard input: add - < FILE`},
-	{"", "-cas, -modify-index", "--if-match ETAG", "coord stat shows the ETag"},
+	{"", "-cas, -modify-index", "--if-match ETAG", "coord stat shows the ETag; for the index 0, use coord create"},
 	{"", "-version", "--if-version N", ""},
+	{"import, restore", "-f, -file", "", "the file is an argument"},
 	{"", "-f, -force", "--yes", ""},
 	{"leases grant, sessions open", anyArgument, "--ttl 60s", ""},
 	{"services register", "-name", "", "the name is an argument: coord services register NAME --port PORT"},
+	{"services register", anyArgument, "", "put -- before a program; an address goes into --address HOST --port PORT"},
+	{"quotas set", "-max-bytes, -bytes", "--hard-bytes SIZE", ""},
 	{"dev, serve", "-p, -bind, -client, -listen-client-urls", "--listen HOST:PORT", ""},
 
 	// Global flags.
 	{top, "-version", "", "use coord version"},
-	{"", "-json, -format, -w, -write-out, -detailed", "--output json", ""},
+	{"", "-json, -detailed", "--output json", ""},
+	{"", "-format, -w, -write-out", "--output table|json|raw", ""},
 	{"", "-raw", "--output raw", ""},
 	{"", "-stale", "--consistency eventual", ""},
 	{"", "-consistent", "--consistency linearizable", "that is the default"},
-	{"", "-http-addr, -host, -port, -p, -u, -url, -addr, -address, -server", "--endpoints HOST:PORT", ""},
+	{"", "-http-addr, -h, -host, -port, -p, -u, -url, -addr, -address, -server", "--endpoints HOST:PORT", ""},
 	{"", "-token, -a, -pass, -password", "--token-file FILE", "or set COORD_TOKEN; others can see a command line"},
 	{"", "-command-timeout, -dial-timeout", "--timeout 10s", ""},
 	{"", "-ca-file, -ca", "--cacert FILE", ""},
@@ -145,4 +170,37 @@ var guesses = []guess{
 	{"", "-tls, -insecure, -insecure-skip-tls-verify", "--cacert FILE", "an endpoint with https:// is always verified"},
 	{"", "-datacenter", "--context NAME", ""},
 	{"", "-debug", "--verbose", ""},
+}
+
+// findGuess returns the first guess for a word that was typed after the command c.
+func findGuess(c *cobra.Command, word string) (guess, bool) {
+	if len(word) != len("-n") || word[0] != '-' { // -e and -E are different flags
+		word = strings.ToLower(strings.Replace(word, "--", "-", 1))
+	}
+	path := strings.TrimPrefix(c.CommandPath(), top+" ")
+
+	for _, g := range guesses {
+		if !listed(g.typed, word) || (g.in != "" && !listed(g.in, path)) {
+			continue
+		}
+
+		meant, _, _ := strings.Cut(g.meant, " ")
+		if meant == "" || subcommand(c, meant) != nil || slices.Contains(flagNames(c), strings.TrimPrefix(meant, "--")) {
+			return g, true
+		}
+	}
+	return guess{}, false
+}
+
+func listed(list, word string) bool { return slices.Contains(strings.Split(list, ", "), word) }
+
+// advice words the guess. parent is what precedes the name of a command.
+func (g guess) advice(parent string) string {
+	switch {
+	case g.meant == "":
+		return g.note
+	case g.note == "":
+		return "did you mean " + parent + g.meant + "?"
+	}
+	return "did you mean " + parent + g.meant + "? (" + g.note + ")"
 }

@@ -10,33 +10,42 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/base/suggest"
 	"github.com/coord-kv/coord/internal/cli/command"
 )
 
 // This file leads from an unknown command, flag or argument to the one that was meant: by the table
-// of guesses, or else by its spelling.
+// of guesses, or else by its spelling. The library stops at the first mistake. But a line for
+// another tool has several, so the error explains all of them.
 
 // line is a typed command line, up to a "--".
 type line struct {
-	words []string
-	named *cobra.Command // cobra stops before this command if an earlier flag is unknown
-	flags []string       // the words that are flags, without their values
-	early []string       // those of them before the name of the command
+	named  *cobra.Command // cobra stops before this command if an earlier flag is unknown
+	flags  []string       // the words that are flags, without their values
+	early  []string       // those of them before the name of the command
+	args   []string       // the other words after that name
+	dashes bool           // there is a "--"
 }
 
 func readLine(root *cobra.Command, words []string) line {
+	l := line{named: root}
 	if end := slices.Index(words, "--"); end >= 0 {
-		words = words[:end]
+		words, l.dashes = words[:end], true
 	}
 
-	l := line{words: words, named: root}
-	for i := 0; i < len(words); i++ {
+	// Without "--", the second argument in a row begins the program, which has its own flags.
+	arguments := 0
+	for i := 0; i < len(words) && (arguments < 2 || !l.lacksDashes()); i++ {
 		name, _, joined := strings.Cut(words[i], "=")
-		if sub := subcommand(l.named, words[i]); sub != nil {
+		switch sub := subcommand(l.named, words[i]); {
+		case sub != nil && (arguments == 0 || len(l.flags) > 0):
 			l.named, l.early = sub, l.flags
-		} else if len(name) > 1 && name[0] == '-' {
-			l.flags = append(l.flags, name)
+			l.args, arguments = nil, 0
+		case len(name) < len("-n") || name[0] != '-':
+			l.args, arguments = append(l.args, words[i]), arguments+1
+		default:
+			l.flags, arguments = append(l.flags, name), 0
 			if f := cmp.Or(lookup(l.named, name), lookup(root, name)); f != nil && f.NoOptDefVal == "" && !joined {
 				i++
 			}
@@ -44,6 +53,9 @@ func readLine(root *cobra.Command, words []string) line {
 	}
 	return l
 }
+
+// lacksDashes reports whether a program must follow a "--" that isn't there.
+func (l line) lacksDashes() bool { return !l.dashes && strings.Contains(l.named.Use, " -- CMD") }
 
 // lookup returns the flag of c that is typed as "--name" or "-n", or nil.
 func lookup(c *cobra.Command, typed string) *pflag.Flag {
@@ -58,33 +70,63 @@ func lookup(c *cobra.Command, typed string) *pflag.Flag {
 
 // explain improves the usage error with which the command c has failed.
 func (l line) explain(c *cobra.Command, e *command.Error) {
-	flag, isFlag := errors.AsType[*pflag.NotExistError](e.Err)
-	unknown, isCommand := errors.AsType[*command.UnknownCommand](e.Err)
-	if c != l.named && !isCommand && strings.HasPrefix(e.Why, "usage: ") {
+	if unknown, ok := errors.AsType[*command.UnknownCommand](e.Err); ok {
+		l.explainCommand(unknown, e)
+		return
+	}
+	if c != l.named && strings.HasPrefix(e.Why, "usage: ") {
 		e.Why, e.Next = "usage: "+l.named.UseLine(), l.named.CommandPath()+" --help"
 	}
 
+	var hints []string
+	flag, isUnknown := errors.AsType[*pflag.NotExistError](e.Err)
+	_, isInvalid := errors.AsType[*pflag.InvalidValueError](e.Err)
 	switch {
-	case errors.Is(e.Err, pflag.ErrHelp): // cobra has taken the next word for its value
-		g, _ := findGuess(c, "-host")
-		e.Err, e.Why = errors.New("-h and --help take no value"), g.advice("")
-	case isCommand:
-		explainCommand(unknown, e)
-	case isFlag:
-		l.explainFlag(c, flag, e)
-	case strings.HasPrefix(e.Why, "usage: ") && c.ValidateArgs(c.Flags().Args()) != nil:
-		words := slices.Concat(l.flags, c.Flags().Args()[min(2, c.Flags().NArg()):], []string{anyArgument})
-		for _, word := range words {
-			// A general guess doesn't apply, because these flags exist.
-			if g, ok := findGuess(c, word); ok && g.in != "" {
-				e.Why = g.advice("")
-				break
-			}
+	case isUnknown:
+		typed := l.typed(flag)
+		e.Err = fmt.Errorf("unknown flag: %s", typed) // the library would show the value of -token=
+		if !slices.Contains(l.flags, typed) {
+			return // it is a program's, and the next step has the missing --
 		}
+
+		hints = l.flagHints(l.named, typed)
+		if l.pointer(l.named, typed) == "" && (strings.HasPrefix(e.Why, "usage: ") || len(l.args) > 1) {
+			hints = append(hints, ownFlags(l.named)...)
+		}
+	case errors.Is(e.Err, pflag.ErrHelp): // cobra has taken the next word for its value
+		e.Err = errors.New("-h and --help take no value")
+		hints = l.flagHints(l.named, "")
+	case isInvalid:
+		hints = l.flagHints(l.named, "")
+	case strings.HasPrefix(e.Why, "usage: ") && !l.dashes && c.ValidateArgs(l.args) != nil:
+		hints = append(l.flagHints(c, ""), argumentHint(c, l.args)...)
 	}
+
+	if len(hints) == 0 {
+		return
+	}
+	if l.lacksDashes() && len(l.args) > 1 && strings.HasSuffix(e.Next, " --help") {
+		hints = append(hints, "put -- before the program")
+	}
+	e.Why = strings.Join(hints, "\n")
 }
 
-func explainCommand(u *command.UnknownCommand, e *command.Error) {
+// typed returns the word with an unknown flag. The library reads -recurse letter by letter.
+func (l line) typed(unknown *pflag.NotExistError) string {
+	letters, _, _ := strings.Cut(unknown.GetSpecifiedShortnames(), "=")
+	if letters == "" {
+		return "--" + unknown.GetSpecifiedName()
+	}
+
+	for _, word := range l.flags {
+		if word[1] != '-' && strings.HasSuffix(word, letters) {
+			return word
+		}
+	}
+	return "-" + letters
+}
+
+func (l line) explainCommand(u *command.UnknownCommand, e *command.Error) {
 	g, ok := findGuess(u.Parent, strings.Join(u.Words[:min(2, len(u.Words))], " "))
 	if !ok {
 		g, ok = findGuess(u.Parent, u.Words[0])
@@ -93,15 +135,21 @@ func explainCommand(u *command.UnknownCommand, e *command.Error) {
 		g.meant = nearestCommand(u.Parent, u.Words[0])
 	}
 
-	if g == (guess{}) {
-		if !u.Parent.HasParent() {
-			e.Why = fromOthers
+	switch {
+	case g.meant != "":
+		meant := readLine(u.Parent, strings.Fields(g.meant)).named
+		hints := append([]string{g.advice(u.Parent.CommandPath() + " ")}, l.flagHints(meant, "")...)
+		e.Why, e.Next = strings.Join(hints, "\n"), meant.CommandPath()+" --help"
+	case g.note != "":
+		e.Why = g.note
+	case u.Parent.HasParent():
+		var names []string
+		for _, c := range u.Parent.Commands() {
+			names = append(names, c.Name())
 		}
-		return
-	}
-	e.Why = g.advice(u.Parent.CommandPath() + " ")
-	if meant, _, _ := u.Parent.Find(strings.Fields(g.meant)); meant != nil {
-		e.Next = meant.CommandPath() + " --help"
+		e.Why = "it has " + phrase.List(names, "and")
+	default:
+		e.Why = "coord manual coming-from translates the commands of other tools"
 	}
 }
 
@@ -132,61 +180,99 @@ func nearest(word string, names []string) string {
 	return ""
 }
 
-func (l line) explainFlag(c *cobra.Command, unknown *pflag.NotExistError, e *command.Error) {
-	// The library reads -recurse letter by letter, and its message would show the value of -token=.
-	typed := "--" + unknown.GetSpecifiedName()
-	letters, _, _ := strings.Cut(unknown.GetSpecifiedShortnames(), "=")
-	if letters != "" {
-		typed = "-" + letters
-		if i := slices.IndexFunc(l.flags, func(s string) bool { return s[1] != '-' && strings.HasSuffix(s, letters) }); i >= 0 {
-			typed = l.flags[i]
+// flagHints returns a line for each flag that c lacks or reads otherwise than another tool. The
+// error has already named the flag failed.
+func (l line) flagHints(c *cobra.Command, failed string) (hints []string) {
+	for _, typed := range l.flags {
+		hint := l.pointer(c, typed)
+		if hint != "" && (typed != failed || len(l.flags) > 1) {
+			hint = typed + ": " + hint
+		}
+		if hint != "" && !slices.Contains(hints, hint) {
+			hints = append(hints, hint)
 		}
 	}
-	e.Err = fmt.Errorf("unknown flag: %s", typed)
+	return hints
+}
 
-	if strings.HasPrefix(e.Next, "coord ") && !strings.HasSuffix(e.Next, " --help") {
-		return // it follows the name of a program, and the next step has the missing --
-	}
-	if slices.Contains(l.early, typed) && lookup(l.named, typed) != nil {
-		e.Why = fmt.Sprintf("%s is a flag of %s, so put it after that command", typed, l.named.CommandPath())
-		return
+// pointer returns what to type instead of a flag, or "".
+func (l line) pointer(c *cobra.Command, typed string) string {
+	g, found := findGuess(c, typed)
+	name := strings.TrimLeft(typed, "-")
+	switch known := lookup(c, typed) != nil; {
+	case found && g.in != "":
+		return g.advice("")
+	case known && slices.Contains(l.early, typed) && lookup(c.Root(), typed) == nil:
+		return "it is a flag of " + c.CommandPath() + ", so put it after that command"
+	case known:
+		return ""
+	case slices.Contains(flagNames(c), name):
+		return "did you mean --" + name + "?"
+	case found:
+		return g.advice("")
 	}
 
-	g, ok := meantFlag(l.named, typed)
-	if name := nearest(strings.TrimLeft(typed, "-"), flagNames(l.named)); !ok && name != "" {
-		g, ok = guess{meant: "--" + name}, true
+	if meant := nearest(name, flagNames(c)); meant != "" {
+		return "did you mean --" + meant + "?"
 	}
-	if !ok && letters != "" && len(typed) <= len("-Rf") {
-		g, ok = findGuess(l.named, "-"+letters[:1])
+	if len(typed) == len("-xn") && name == typed[1:] { // longer ones are more often words
+		first, second := l.pointer(c, typed[:2]), l.pointer(c, "-"+name[1:])
+		if lookup(c, typed[:2]) == nil || lookup(c, typed[:2]).NoOptDefVal != "" {
+			return strings.Trim(first+"; "+second, "; ")
+		}
 	}
-	if ok {
-		e.Why = g.advice("")
-	}
+	return ""
 }
 
 func flagNames(c *cobra.Command) (names []string) {
 	c.Flags().VisitAll(func(f *pflag.Flag) {
-		if !f.Hidden {
+		if !f.Hidden && f.Name != "help" {
 			names = append(names, f.Name)
 		}
 	})
 	return names
 }
 
-// meantFlag returns the guess for a flag of another tool, or for one of ours that lacks a dash.
-func meantFlag(c *cobra.Command, typed string) (guess, bool) {
-	if name := strings.TrimLeft(typed, "-"); slices.Contains(flagNames(c), name) {
-		return guess{meant: "--" + name}, true
+// ownFlags returns a line that lists the flags of c that aren't global, unless there are too many.
+func ownFlags(c *cobra.Command) []string {
+	var own []string
+	for _, name := range flagNames(c) {
+		if !command.IsGlobal(c.Flags().Lookup(name)) {
+			own = append(own, "--"+name)
+		}
 	}
-	return findGuess(c, typed)
+
+	const most = 15
+	switch {
+	case !c.HasParent() || len(own) > most:
+		return nil
+	case len(own) == 0:
+		return []string{c.CommandPath() + " has no flags of its own"}
+	}
+	return []string{c.CommandPath() + " has " + phrase.List(own, "and")}
+}
+
+// argumentHint returns a line for arguments that c doesn't take, if there is a guess for them.
+func argumentHint(c *cobra.Command, args []string) []string {
+	words := slices.Clone(args[min(2, len(args)):])
+	if len(args) > 1 || (len(args) == 1 && c.ValidateArgs(nil) == nil) {
+		words = append(words, anyArgument)
+	}
+
+	for _, word := range words {
+		if g, ok := findGuess(c, word); ok && g.in != "" {
+			return []string{g.advice("")}
+		}
+	}
+	return nil
 }
 
 // misread returns a warning for each flag such as -endpoints=A, which the library reads as -e with
 // the value "ndpoints=A". Scripts may rely on that reading, so it isn't an error.
 func (l line) misread() (warnings []string) {
 	for _, typed := range l.flags {
-		g, ok := meantFlag(l.named, typed)
-		if !ok || typed[1] == '-' {
+		_, isGuess := findGuess(l.named, typed)
+		if typed[1] == '-' || (!isGuess && !slices.Contains(flagNames(l.named), typed[1:])) {
 			continue
 		}
 
@@ -196,38 +282,10 @@ func (l line) misread() (warnings []string) {
 				break // an error will follow
 			}
 			if f.NoOptDefVal == "" {
-				warnings = append(warnings, fmt.Sprintf("%s is read as %s %s; %s", typed, typed[:i+1], typed[i+1:], g.advice("")))
+				warnings = append(warnings, fmt.Sprintf("%s is read as %s %s; %s", typed, typed[:i+1], typed[i+1:], l.pointer(l.named, typed)))
 				break
 			}
 		}
 	}
 	return warnings
-}
-
-// findGuess returns the first guess for a word that was typed after the command c.
-func findGuess(c *cobra.Command, word string) (guess, bool) {
-	word = strings.ToLower(strings.Replace(word, "--", "-", 1))
-	path := strings.TrimPrefix(c.CommandPath(), top+" ")
-
-	for _, g := range guesses {
-		meant, _, _ := strings.Cut(g.meant, " ")
-		has := meant == "" || subcommand(c, meant) != nil || slices.Contains(flagNames(c), strings.TrimPrefix(meant, "--"))
-		if has && listed(g.typed, word) && (g.in == "" || listed(g.in, path)) {
-			return g, true
-		}
-	}
-	return guess{}, false
-}
-
-func listed(list, word string) bool { return slices.Contains(strings.Split(list, ", "), word) }
-
-// advice words the guess. parent is what precedes the name of a command.
-func (g guess) advice(parent string) string {
-	switch {
-	case g.meant == "":
-		return g.note
-	case g.note == "":
-		return "did you mean " + parent + g.meant + "?"
-	}
-	return "did you mean " + parent + g.meant + "? (" + g.note + ")"
 }
