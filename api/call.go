@@ -47,6 +47,7 @@ type call struct {
 	waited   time.Duration
 	bodyOver bool // the body was read to its end, or timed out
 	replied  bool
+	streams  bool  // an event has been sent; without replied, the result is still to come
 	broken   bool  // the request failed after its response had begun
 	overRate error // see throttle
 

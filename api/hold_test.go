@@ -37,8 +37,8 @@ func (f *fixture) followed(t *testing.T, method, target string) *holder {
 	return &holder{t: t, conn: conn}
 }
 
-// next returns the next event other than alive, as "event token position reason".
-func (h *holder) next() string {
+// events returns the body of the response.
+func (h *holder) events() *bufio.Reader {
 	h.t.Helper()
 	h.conn.SetReadDeadline(time.Now().Add(wsPatience))
 	if h.in == nil {
@@ -51,8 +51,14 @@ func (h *holder) next() string {
 		}
 		h.in = bufio.NewReader(resp.Body)
 	}
+	return h.in
+}
+
+// next returns the next event other than alive, as "event token position reason".
+func (h *holder) next() string {
+	h.t.Helper()
 	for {
-		line, err := h.in.ReadBytes('\n')
+		line, err := h.events().ReadBytes('\n')
 		if err != nil {
 			return err.Error()
 		}

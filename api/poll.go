@@ -29,7 +29,7 @@ func (c *call) waitFor(p *spec.Patience, def time.Duration) time.Duration {
 	if !ok || p.Wait != nil {
 		return p.For(def)
 	}
-	wait = min(wait, c.s.limits.PollMax)
+	wait = min(wait, c.q.MaxWait)
 	c.w.Header()["Preference-Applied"] = []string{"wait=" + strconv.Itoa(int(wait/time.Second))}
 	return wait
 }

@@ -80,7 +80,12 @@ func (c *call) writeProblem(err error) op.Code {
 	if p.Zxid != 0 {
 		h.Set("Coord-Zxid", strconv.FormatUint(uint64(p.Zxid), 10))
 	}
-	c.respond(p.Status, "application/problem+json", encode.Marshal(p))
+
+	if c.streams { // the headers have been sent, but p has the status and the time of the retry too
+		c.sendEvent("failed", failedForm{p})
+	} else {
+		c.respond(p.Status, "application/problem+json", encode.Marshal(p))
+	}
 	code, _ := op.CodeOf(p.Code)
 	return code
 }

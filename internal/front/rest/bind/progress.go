@@ -1,0 +1,14 @@
+package bind
+
+import "strings"
+
+// PrefersProgress reports whether Prefer asks for signs of progress during a wait. Accept can't ask
+// for them: a program may list all formats there, and would take the stream's 200 for a grant.
+func PrefersProgress(lines []string) bool {
+	for preference := range strings.SplitSeq(strings.Join(lines, ","), ",") {
+		if strings.EqualFold(strings.TrimSpace(preference), "coord-progress") {
+			return true
+		}
+	}
+	return false
+}
