@@ -63,6 +63,8 @@ func TestLanguagesCalls(t *testing.T) {
 		{"keys-replaced", "", libraryKeysReplaced},
 		{"keys-before-upgrade", "", libraryKeysBeforeUpgrade},
 		{"lock", "", libraryLock},
+		{"long-wait", "", libraryLongWait},
+		{"ended-wait", "", libraryEndedWait},
 		{"semaphore", "", librarySemaphore},
 		{"shared-lock", "", librarySharedLock},
 		{"minimum-hold", "", libraryMinimumHold},

@@ -570,6 +570,25 @@ var Addresses = class {
   }
 };
 
+// src/progress.js
+var PREFERENCE = "coord-progress";
+var hasEvents = /* @__PURE__ */ __name(({ inLine }, headers) => Boolean(inLine && headers["content-type"]?.startsWith("application/x-ndjson")), "hasEvents");
+function lastLine(chunks) {
+  const lines = Buffer.concat(chunks);
+  return lines.subarray(lines.lastIndexOf("\n", -2) + 1);
+}
+__name(lastLine, "lastLine");
+function resultOf(line) {
+  try {
+    const last = JSON.parse(`${line}`);
+    if (["acquired", "elected"].includes(last.event)) return [201, last];
+    return last.event === "failed" ? [last.problem.status, last.problem] : null;
+  } catch {
+    return null;
+  }
+}
+__name(resultOf, "resultOf");
+
 // src/turns.js
 var Semaphore = class {
   static {
@@ -728,7 +747,7 @@ var Pool = class {
    * @param {Scope} scope @param {Exchange} exchange @param {(value?: unknown) => void} [endTurn]
    * @returns {Promise<Response>}
    */
-  #send(scope, { options, body, connect, silence, role }, endTurn) {
+  #send(scope, { options, body, connect, silence, role, inLine }, endTurn) {
     const request = this.protocol.request(merged(options, { agent: this.agent }));
     return new Promise((resolve2, reject) => {
       let sent = false;
@@ -765,13 +784,14 @@ var Pool = class {
         else if (!socket.destroyed) connected();
       });
       request.on("response", (response) => {
-        const chunks = (
+        let chunks = (
           /** @type {Buffer[]} */
           []
         );
         sent = true;
         response.on("error", fail).on("data", (chunk) => {
           chunks.push(chunk);
+          if (hasEvents({ inLine }, response.headers)) chunks = [lastLine(chunks)];
           alarm.set(silence);
         });
         response.on("end", () => {
@@ -856,6 +876,7 @@ __name(isSuccess, "isSuccess");
 
 // src/transport.js
 var PATIENCE = 2e3;
+var LONGEST_POLL = 864e5;
 var LARGE_BODY = 1e6;
 var MEMBER_HEADER = "coord-max-state-version";
 var FINAL_PAGES = [400, 401, 403, 413, 414, 431];
@@ -977,7 +998,8 @@ var Transport = class {
     const headers = merged(request.headers);
     if (this.settings.authorization) headers.authorization ??= this.settings.authorization;
     if (body) headers["content-length"] = String(body.length);
-    if (wait) headers.prefer ??= `wait=${Math.ceil(wait / 1e3)}`;
+    const progress = request.inLine ? `, ${PREFERENCE}` : "";
+    if (wait) headers.prefer ??= `wait=${Math.ceil(wait / 1e3)}${progress}`;
     if (/%|\/\/|\/\./.test(path)) headers["x-coord-path"] = path;
     const { timeout } = this.settings;
     const upload = timeout * Math.min((body?.length ?? 0) / LARGE_BODY, 1);
@@ -985,8 +1007,9 @@ var Transport = class {
       options: { host, port, method, headers, path: prefix + target },
       body,
       renews: request.renews,
+      inLine: request.inLine,
       connect: Math.min(patience, Math.max(PATIENCE, timeout / 2)),
-      silence: patience + 1e3 * Math.ceil(wait / 1e3) + upload
+      silence: patience + Math.min(1e3 * Math.ceil(wait / 1e3), LONGEST_POLL) + upload
     });
   }
   /**
@@ -994,7 +1017,7 @@ var Transport = class {
    * @param {http.IncomingMessage} response @param {Buffer} body
    */
   #parse(endpoint2, request, { headers, statusCode: status = 0, statusMessage }, body) {
-    const isJson = /[/+]json/.test(headers["content-type"] ?? "");
+    let isJson = /[/+]json/.test(headers["content-type"] ?? "");
     let result = (
       /** @type {any} */
       body.length ? body : null
@@ -1003,6 +1026,12 @@ var Transport = class {
       if (result && isJson) result = JSON.parse(`${body}`);
     } catch {
       throw unreachable(`${endpoint2} responded with ${status} and broken JSON`, true);
+    }
+    if (hasEvents(request, headers)) {
+      const last = resultOf(body);
+      if (!last) throw unreachable(`${endpoint2} ended a wait without a result`, true);
+      [status, result] = last;
+      isJson = true;
     }
     const marked = MEMBER_HEADER in headers;
     if (status < 400 && (marked || isSuccess(request, status, isJson ? result : void 0))) {
@@ -1294,6 +1323,7 @@ var GrantLease = class extends Lease {
 
 // src/holder.js
 var TAKEN = ["lock_held", "node_exists", "no_space", "quota_exceeded"];
+var WAIT_TOO_LONG = 'must be a duration from "0s" to';
 var ROUND = 100;
 var LimitWait = class {
   static {
@@ -1334,6 +1364,8 @@ var Holder = class extends Scope {
   #lease;
   /** @type {GrantLease | undefined} */
   #previous;
+  #exactBelow = 1e4;
+  // the transport rounds a longer wait up to whole seconds
   #leftOver = false;
   // an earlier lease couldn't be closed
   #inDoubt = false;
@@ -1411,6 +1443,10 @@ var Holder = class extends Scope {
         this.check();
         let error = ours(failure);
         if (error.code === "closed") error = unreachable("the member doesn't respond");
+        if (this.#exactBelow > 1e3 && error.message.includes(WAIT_TOO_LONG)) {
+          this.#exactBelow = 1e3;
+          continue;
+        }
         const outage = temporary.has(error) && this.transport.reached;
         const trouble = outage || ENDED.includes(error.code);
         const left = limitWait?.leftAfter(error) ?? (trouble ? limit : began + wait) - now();
@@ -1451,7 +1487,7 @@ var Holder = class extends Scope {
     let request = this.request;
     const left = Math.max(Math.ceil(end - now()), 0);
     if (left < (request.wait ?? 0)) {
-      const exact = left < 1e4 ? `${left}ms` : null;
+      const exact = left < this.#exactBelow ? `${left}ms` : null;
       request = { ...request, target: url(request.target, { wait: exact }), wait: left };
     }
     patience = Math.min(patience, Math.max(limit - now(), PATIENCE));
@@ -2206,7 +2242,7 @@ function needsOwnSession({ target, headers, body }) {
 __name(needsOwnSession, "needsOwnSession");
 
 // src/client.js
-var LOCK_WAIT = 6e5;
+var LOCK_WAIT = 1e12;
 var ITEM_WAIT = 5e3;
 var WAITS_BY_DEFAULT = /[?&]since=|^GET \/v1\/watch\/|^POST \/v1\/(elections|barriers)\//;
 var READ = /^(check|get|exists|children|subtree|get_acl|rank|holder|term)$/;
@@ -2312,7 +2348,7 @@ var Client = class {
       shared: shared || null,
       at_least: duration("atLeastMs", options.atLeastMs)
     });
-    const request = { method: "POST", target, wait: LOCK_WAIT };
+    const request = { method: "POST", target, wait: LOCK_WAIT, inLine: true };
     const holder = new Holder(this.#transport, `lock ${name}`, request, options);
     const check = { op: "holder", dir: name, shared, slots: limit };
     return serveAbortable(holder, hold(holder, check, use, wait, this.#spares), signal);
@@ -2333,7 +2369,7 @@ var Client = class {
     allow(options, "candidate", "value", "signal");
     const query = { candidate: options.candidate || PROCESS_NAME, value: options.value || null };
     const target = url(`/v1/elections/${escapeName(name)}`, query);
-    const request = { method: "POST", target, wait: LOCK_WAIT };
+    const request = { method: "POST", target, wait: LOCK_WAIT, inLine: true };
     const holder = new Holder(this.#transport, `election ${name}`, request, options);
     await holder.serve(elect(holder, name, lead));
   }

@@ -19,7 +19,7 @@ import { DATA_ROUTE, Writer } from "./writer.js";
 /** @import { Request } from "./transport.js" */
 /** @import { Json } from "./values.js" */
 
-const LOCK_WAIT = 600_000; // the default of max-poll; then a waiter loses its place
+const LOCK_WAIT = 1e12; // for ever
 const ITEM_WAIT = 5000;
 const WAITS_BY_DEFAULT = /[?&]since=|^GET \/v1\/watch\/|^POST \/v1\/(elections|barriers)\//;
 const READ = /^(check|get|exists|children|subtree|get_acl|rank|holder|term)$/;
@@ -138,7 +138,7 @@ export class Client {
       shared: shared || null,
       at_least: duration("atLeastMs", options.atLeastMs),
     });
-    const request = { method: "POST", target, wait: LOCK_WAIT };
+    const request = { method: "POST", target, wait: LOCK_WAIT, inLine: true };
     const holder = new Holder(this.#transport, `lock ${name}`, request, options);
     /** @type {import("./confirm.js").Check} */
     const check = { op: "holder", dir: name, shared, slots: limit };
@@ -163,7 +163,7 @@ export class Client {
     allow(options, "candidate", "value", "signal");
     const query = { candidate: options.candidate || PROCESS_NAME, value: options.value || null };
     const target = url(`/v1/elections/${escapeName(name)}`, query);
-    const request = { method: "POST", target, wait: LOCK_WAIT };
+    const request = { method: "POST", target, wait: LOCK_WAIT, inLine: true };
     const holder = new Holder(this.#transport, `election ${name}`, request, options);
     await holder.serve(elect(holder, name, lead));
   }

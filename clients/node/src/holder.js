@@ -14,6 +14,8 @@ import { url } from "./values.js";
 /** @import { Request, Transport } from "./transport.js" */
 
 const TAKEN = ["lock_held", "node_exists", "no_space", "quota_exceeded"];
+// How members of release 0.10 refuse an exact wait above their max-poll.
+const WAIT_TOO_LONG = 'must be a duration from "0s" to';
 const ROUND = 100; // with less time, an attempt may only get to a member that is down
 
 /**
@@ -64,6 +66,7 @@ export class Holder extends Scope {
   #lease;
   /** @type {GrantLease | undefined} */
   #previous;
+  #exactBelow = 10_000; // the transport rounds a longer wait up to whole seconds
   #leftOver = false; // an earlier lease couldn't be closed
   #inDoubt = false; // a failed request may have been granted
   /** @type {{ held: Held, ended: Promise<void> } | undefined} */
@@ -144,6 +147,10 @@ export class Holder extends Scope {
         this.check();
         let error = ours(failure);
         if (error.code === "closed") error = unreachable("the member doesn't respond");
+        if (this.#exactBelow > 1000 && error.message.includes(WAIT_TOO_LONG)) {
+          this.#exactBelow = 1000; // the lowest max-poll
+          continue;
+        }
 
         const outage = temporary.has(error) && this.transport.reached;
         const trouble = outage || ENDED.includes(error.code);
@@ -191,7 +198,7 @@ export class Holder extends Scope {
     let request = this.request;
     const left = Math.max(Math.ceil(end - now()), 0);
     if (left < (request.wait ?? 0)) {
-      const exact = left < 10_000 ? `${left}ms` : null; // the transport rounds up to whole seconds
+      const exact = left < this.#exactBelow ? `${left}ms` : null;
       request = { ...request, target: url(request.target, { wait: exact }), wait: left };
     }
     patience = Math.min(patience, Math.max(limit - now(), PATIENCE));

@@ -5,6 +5,7 @@ import tls from "node:tls";
 import { Addresses } from "./addresses.js";
 import { Alarm, now, within } from "./clock.js";
 import { ours, problems, unreachable } from "./errors.js";
+import { hasEvents, lastLine } from "./progress.js";
 import { Scope } from "./scope.js";
 import { Semaphore } from "./turns.js";
 import { merged } from "./values.js";
@@ -17,6 +18,7 @@ import { merged } from "./values.js";
  * @property {http.RequestOptions} options
  * @property {Buffer} [body]
  * @property {boolean} [renews]
+ * @property {boolean} [inLine]
  * @property {"probe" | "probed"} [role] it is part of a search, or the request that follows one
  * @property {number} connect milliseconds to wait for the connection
  * @property {number} silence milliseconds to wait for each part of the response
@@ -140,7 +142,7 @@ export class Pool {
    * @param {Scope} scope @param {Exchange} exchange @param {(value?: unknown) => void} [endTurn]
    * @returns {Promise<Response>}
    */
-  #send(scope, { options, body, connect, silence, role }, endTurn) {
+  #send(scope, { options, body, connect, silence, role, inLine }, endTurn) {
     const request = this.protocol.request(merged(options, { agent: this.agent }));
     return new Promise((resolve, reject) => {
       let sent = false;
@@ -181,10 +183,11 @@ export class Pool {
         else if (!socket.destroyed) connected(); // otherwise its error follows
       });
       request.on("response", (response) => {
-        const chunks = /** @type {Buffer[]} */ ([]);
+        let chunks = /** @type {Buffer[]} */ ([]);
         sent = true;
         response.on("error", fail).on("data", (chunk) => {
           chunks.push(chunk);
+          if (hasEvents({ inLine }, response.headers)) chunks = [lastLine(chunks)];
           alarm.set(silence);
         });
         response.on("end", () => {

@@ -3,6 +3,7 @@ import { now } from "./clock.js";
 import { CoordError, OutcomeUnknownError, ours } from "./errors.js";
 import { atLimit, fromMember, problems, temporary, unreachable } from "./errors.js";
 import { Pool } from "./pool.js";
+import { PREFERENCE, hasEvents, resultOf } from "./progress.js";
 import { Scope } from "./scope.js";
 import { isSuccess } from "./success.js";
 import { merged } from "./values.js";
@@ -10,6 +11,7 @@ import { merged } from "./values.js";
 /** @import * as http from "node:http" */
 
 export const PATIENCE = 2000; // of silence; a frozen member accepts connections and never responds
+const LONGEST_POLL = 86_400_000; // no member is silent for longer, whatever its max-poll
 const LARGE_BODY = 1_000_000; // bytes whose upload may take the whole timeout
 const MEMBER_HEADER = "coord-max-state-version"; // no proxy's page has it, but a proxy may strip it
 const FINAL_PAGES = [400, 401, 403, 413, 414, 431]; // a proxy's others may mean it has no member
@@ -25,6 +27,7 @@ const FIRST_REFRESH = 500; // a short script needs no other address, and a looku
  * @property {Buffer} [body]
  * @property {Record<string, string>} [headers]
  * @property {number} [wait] milliseconds for which the member may hold back its response
+ * @property {boolean} [inLine] it has a place to lose, so it asks for signs of progress
  * @property {boolean} [writes] it matters whether, and how often, it takes effect
  * @property {boolean} [renews] it keeps a grant alive
  * @property {boolean} [forItem] it may claim an item of a queue
@@ -158,7 +161,8 @@ export class Transport {
     if (this.settings.authorization) headers.authorization ??= this.settings.authorization;
     if (body) headers["content-length"] = String(body.length);
     // Unlike ?wait, a preference isn't refused above the member's max-poll.
-    if (wait) headers.prefer ??= `wait=${Math.ceil(wait / 1000)}`;
+    const progress = request.inLine ? `, ${PREFERENCE}` : "";
+    if (wait) headers.prefer ??= `wait=${Math.ceil(wait / 1000)}${progress}`;
     // Without this header, a proxy that decodes URLs could change a name.
     if (/%|\/\/|\/\./.test(path)) headers["x-coord-path"] = path;
 
@@ -168,8 +172,9 @@ export class Transport {
       options: { host, port, method, headers, path: prefix + target },
       body,
       renews: request.renews,
+      inLine: request.inLine,
       connect: Math.min(patience, Math.max(PATIENCE, timeout / 2)),
-      silence: patience + 1000 * Math.ceil(wait / 1000) + upload,
+      silence: patience + Math.min(1000 * Math.ceil(wait / 1000), LONGEST_POLL) + upload,
     });
   }
 
@@ -178,12 +183,19 @@ export class Transport {
    * @param {http.IncomingMessage} response @param {Buffer} body
    */
   #parse(endpoint, request, { headers, statusCode: status = 0, statusMessage }, body) {
-    const isJson = /[/+]json/.test(headers["content-type"] ?? "");
+    let isJson = /[/+]json/.test(headers["content-type"] ?? "");
     let result = /** @type {any} */ (body.length ? body : null);
     try {
       if (result && isJson) result = JSON.parse(`${body}`);
     } catch {
       throw unreachable(`${endpoint} responded with ${status} and broken JSON`, true);
+    }
+
+    if (hasEvents(request, headers)) {
+      const last = resultOf(body);
+      if (!last) throw unreachable(`${endpoint} ended a wait without a result`, true);
+      [status, result] = last;
+      isJson = true;
     }
 
     const marked = MEMBER_HEADER in headers;

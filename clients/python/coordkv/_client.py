@@ -43,7 +43,7 @@ from ._writer import DATA_ROUTE, Writer
 
 # The default of a guard isn't None, because None usually comes from a variable that was never set.
 UNGUARDED: Any = ...
-LOCK_WAIT = 600  # seconds, the default of max-poll; then a waiter loses its place
+LOCK_WAIT = 1e9  # seconds, so for ever
 ITEM_WAIT = 5
 WAITS_BY_DEFAULT = re.compile(r"[?&]since=|^GET /v1/watch/|^POST /v1/(elections|barriers)/")
 READS = ("check", "get", "exists", "children", "subtree", "get_acl", "rank", "holder", "term")
@@ -210,7 +210,8 @@ class Client(Closing):
         target = url(target, at_least=_duration("at_least", at_least))
 
         def new_block() -> AbstractContextManager[Grant]:
-            request = Request("POST", url(target, owner=process_name()), wait=LOCK_WAIT)
+            owned = url(target, owner=process_name())
+            request = Request("POST", owned, wait=LOCK_WAIT, in_line=True)
             holder = self._holder(Grant, f"lock {name}", request)
             spares = self._per_process.get().spares
             return _recipes.hold(holder, name, patience, spares, shared=shared, slots=limit or 0)
@@ -239,7 +240,7 @@ class Client(Closing):
         """Calls `lead` in each term, until it returns as the leader or the client is closed."""
         target = f"/v1/elections/{escape_name(name)}"
         target = url(target, candidate=candidate or process_name(), value=value or None)
-        request = Request("POST", target, wait=LOCK_WAIT)
+        request = Request("POST", target, wait=LOCK_WAIT, in_line=True)
         holder = self._holder(Grant, f"election {name}", request)
         _recipes.elect(holder, name, to_its_end(holder, lead))
 

@@ -16,6 +16,8 @@ from ._transport import PATIENCE, Request, Transport
 from ._values import Json, url
 
 TAKEN = ("lock_held", "node_exists", "no_space", "quota_exceeded")
+# How members of release 0.10 refuse an exact wait above their max-poll.
+WAIT_TOO_LONG = 'must be a duration from "0s" to'
 OVERDUE = (
     "coord: skipping %s: %s has been running it since %s, longer than its period; "
     "if it hangs, `coord once ls` shows how to stop it"
@@ -61,6 +63,7 @@ class Holder(Scope, Generic[H]):
 
     lease: GrantLease  # the newest
     _leased = False
+    _exact_below = 10  # seconds; the transport rounds a longer wait up to whole seconds
     _in_doubt = False  # a request may have been granted without our knowledge
 
     def __init__(
@@ -120,6 +123,10 @@ class Holder(Scope, Generic[H]):
             self.check()
             if error.code == "closed":  # only the lease was
                 error = unreachable("the member doesn't respond")
+            if self._exact_below > 1 and WAIT_TOO_LONG in error._summary:
+                self._exact_below = 1  # the lowest max-poll
+                continue
+
             trouble = (error._temporary and self.transport.reached) or error.code in ENDED
             limit = end if trouble else began + wait
             if at_limit:
@@ -145,8 +152,8 @@ class Holder(Scope, Generic[H]):
                     lease.release(calls_end)
 
         request, left = self._request, max(wait_until - time.monotonic(), 0)
-        if left < request.wait:  # the transport rounds a wait up to whole seconds
-            exact = f"{math.ceil(1000 * left)}ms" if left < 10 else None
+        if left < request.wait:
+            exact = f"{math.ceil(1000 * left)}ms" if left < self._exact_below else None
             request = replace(request, target=url(request.target, wait=exact), wait=left)
         patience = min(patience, max(PATIENCE, end - time.monotonic()))
 

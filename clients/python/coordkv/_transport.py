@@ -16,11 +16,13 @@ from typing import Any
 
 from ._errors import CoordError, OutcomeUnknownError, from_signal_handler, unreachable
 from ._pool import MAX_IDLE, Pool
+from ._progress import EVENTS, PREFERENCE, read_last_line, result_of
 from ._scope import Scope
 from ._settings import Settings
 from ._success import is_success
 
 PATIENCE = 2.0  # seconds of silence; a frozen member accepts connections and never responds
+LONGEST_POLL = 86_400  # seconds; no member is silent for longer, whatever its max-poll
 LARGE_BODY = 1_000_000  # bytes whose upload may take the whole timeout
 MEMBER_HEADER = "coord-max-state-version"  # no proxy's page has it, but a proxy may strip it
 FINAL_PAGES = (400, 401, 403, 413, 414, 431)  # a proxy's others may mean it has no member
@@ -39,6 +41,7 @@ class Request:
     body: bytes | None = None
     headers: dict[str, str] = field(default_factory=dict)
     wait: float = 0  # seconds for which the member may hold back its response
+    in_line: bool = False  # it has a place to lose, so it asks for signs of progress
     writes: bool = False  # it matters whether, and how often, it takes effect
     renews: bool = False
     optional: bool = False  # it isn't retried at a limit of the account
@@ -137,7 +140,8 @@ class Transport:
         if self._settings.authorization:
             headers.setdefault("authorization", self._settings.authorization)
         if request.wait:  # unlike ?wait, a preference isn't refused above the member's max-poll
-            headers.setdefault("prefer", f"wait={math.ceil(request.wait)}")
+            progress = f", {PREFERENCE}" if request.in_line else ""
+            headers.setdefault("prefer", f"wait={math.ceil(request.wait)}{progress}")
         if FRAGILE_PATH.search(path := request.target.partition("?")[0]):
             headers["x-coord-path"] = path  # or a proxy that decodes URLs could change a name
 
@@ -158,14 +162,14 @@ class Transport:
             scope.sockets.add(sock)
             scope.check()
             upload = self.timeout * min(len(request.body or b"") / LARGE_BODY, 1)
-            sock.settimeout(patience + math.ceil(request.wait) + upload)
+            sock.settimeout(patience + min(math.ceil(request.wait), LONGEST_POLL) + upload)
             sent = time.monotonic()
             # A member refuses a large body before its end, and the response says so.
             with suppress(ConnectionError, ssl.SSLEOFError):
                 target = endpoint.path + request.target
                 connection.http.request(request.method, target, request.body, headers)
             response = connection.http.getresponse()
-            body = response.read()
+            body = read_last_line(response) if _has_events(request, response) else response.read()
             reusable = not response.will_close
 
             result = self._parse(pool.url, request, response, body)
@@ -206,6 +210,12 @@ class Transport:
         except ValueError:
             raise unreachable(f"{endpoint} responded with broken JSON", sent=True) from None
 
+        if _has_events(request, response):
+            try:
+                status, result = result_of(body)
+            except ValueError:
+                raise unreachable(f"{endpoint} ended a wait without a result", sent=True) from None
+
         fields = result if isinstance(result, dict) else {}
         marked = MEMBER_HEADER in response.headers
         if status < 400 and (marked or is_success(request.method, request.target, status, fields)):
@@ -242,3 +252,7 @@ class Transport:
     def close_idle(self, age: float = MAX_IDLE) -> None:
         for pool in self._pools:
             pool.close_idle(age)
+
+
+def _has_events(request: Request, response: HTTPResponse) -> bool:
+    return response.headers.get_content_type() == EVENTS and request.in_line
