@@ -57,7 +57,8 @@ def from_signal_handler(error: BaseException, number: int = 0) -> bool:
     running = {frame for frame, _ in traceback.walk_stack(sys._getframe(1))}
 
     for caller, frame in zip(frames, frames[1:]):
-        if frame in running:
+        # A handler is a function. The variables of `eval` or a class may be any object.
+        if frame in running or not frame.f_code.co_flags & inspect.CO_OPTIMIZED:
             continue
         if _is_handler_without_arguments(frame, number):
             return True

@@ -92,6 +92,15 @@ class BlocksTest(FakeCluster):
 
         self.assertEqual(list(outer()), [{2}])
 
+    def test_error_of_eval_reaches_the_program(self):
+        class Row:
+            def __getitem__(self, name):
+                return 0
+
+        with self.assertRaises(ZeroDivisionError), self.client.lock("l"):
+            eval("1 / price", {}, Row())
+        self.assertEqual(self.leases, set())
+
     def test_abandoned_generator_releases(self):
         lock = self.client.lock("l")
 
