@@ -41,6 +41,7 @@ func TestLanguagesCalls(t *testing.T) {
 
 	for _, scenario := range []libraryScenario{
 		{"nodes", "", libraryNodes},
+		{"ttl", "", libraryTTL},
 		{"odd-names", "", libraryOddNames},
 		{"pages", "", libraryPages},
 		{"txn", "", libraryTxn},

@@ -52,6 +52,29 @@ func libraryNodes(s *stage) {
 	c.do("children", s.dir).is([]string{})
 }
 
+func libraryTTL(s *stage) {
+	c, path := s.client(nil), s.dir+"/a"
+	hour := named{"ttl": forever}
+	first := c.do("create", path, "1", hour)
+	c.try("create", path, "2", hour).fails("node_exists")
+	c.try("set", path, "2", hour, named{"if_match": first.text("etag")}).fails("bad_request")
+	c.try("set", path, "2", named{"ttl": 60}).fails("node_exists")
+	c.do("set", path, "2", hour)
+	c.do("set", path, "3")
+	c.do("request", "GET", "/v1/nodes"+path).is(dict{"data": "3", "stat": dict{"ttl": "1h0m0s"}})
+
+	c.do("set", s.dir+"/persistent", "1")
+	c.try("set", s.dir+"/persistent", "2", hour).fails("node_exists")
+	c.try("set", s.dir+"/zero", "1", named{"ttl": 0}).expect("error")
+
+	short := named{"ttl": 0.05}
+	c.do("set", s.dir+"/b", "1", short)
+	c.do("create", s.dir+"/c-", "1", short, named{"sequence": true})
+	s.await("the nodes with a short TTL have expired", func() bool {
+		return c.do("children", s.dir).has([]string{"a", "persistent"})
+	})
+}
+
 // libraryOddNames goes through a proxy, and lets another client confirm the names.
 func libraryOddNames(s *stage) {
 	c, _ := s.relayed(passAll)

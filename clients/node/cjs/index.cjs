@@ -2291,21 +2291,21 @@ var Client = class {
   }
   /** @type {Api["set"]} */
   async set(path, data, options = {}) {
-    allow(options, "ifMatch", "parents", "fence");
-    const [target, body] = [url(node(path), { parents: options.parents || null }), toBuffer(data)];
+    allow(options, "ifMatch", "parents", "ttlMs", "fence");
+    const [target, body] = [url(node(path), creation(options)), toBuffer(data)];
     const { stat } = await this.#send({ method: "PUT", target, body, writes: true }, options);
     return { path, data: body, etag: stat.etag };
   }
   /** @type {Api["create"]} */
   async create(path, data = "", options = {}) {
-    allow(options, "sequence", "parents", "fence");
+    allow(options, "sequence", "parents", "ttlMs", "fence");
     let request = { method: "PUT", target: node(path), headers: { "if-none-match": "*" } };
     if (options.sequence) {
       const slash = path.lastIndexOf("/");
       const parent = node(path.slice(0, slash) || "/");
       request = { method: "POST", target: url(parent, { sequence: path.slice(slash + 1) }) };
     }
-    const target = url(request.target, { parents: options.parents || null });
+    const target = url(request.target, creation(options));
     const body = toBuffer(data);
     const created = await this.#send({ ...request, target, body, writes: true }, options);
     return { path: created.path, data: body, etag: created.stat.etag };
@@ -2508,6 +2508,11 @@ var Client = class {
     }
   }
 };
+function creation({ parents, ttlMs }) {
+  demand(ttlMs === void 0 || ttlMs > 0, "ttlMs must be more than 0 milliseconds", ttlMs);
+  return { parents: parents || null, ttl: duration("ttlMs", ttlMs) };
+}
+__name(creation, "creation");
 async function serveAbortable(holder, recipe, signal) {
   try {
     return await holder.serve(recipe);

@@ -73,15 +73,15 @@ export class Client {
 
   /** @type {Api["set"]} */
   async set(path, data, options = {}) {
-    allow(options, "ifMatch", "parents", "fence");
-    const [target, body] = [url(node(path), { parents: options.parents || null }), toBuffer(data)];
+    allow(options, "ifMatch", "parents", "ttlMs", "fence");
+    const [target, body] = [url(node(path), creation(options)), toBuffer(data)];
     const { stat } = await this.#send({ method: "PUT", target, body, writes: true }, options);
     return { path, data: body, etag: stat.etag };
   }
 
   /** @type {Api["create"]} */
   async create(path, data = "", options = {}) {
-    allow(options, "sequence", "parents", "fence");
+    allow(options, "sequence", "parents", "ttlMs", "fence");
     /** @type {Request} */
     let request = { method: "PUT", target: node(path), headers: { "if-none-match": "*" } };
     if (options.sequence) {
@@ -90,7 +90,7 @@ export class Client {
       request = { method: "POST", target: url(parent, { sequence: path.slice(slash + 1) }) };
     }
 
-    const target = url(request.target, { parents: options.parents || null });
+    const target = url(request.target, creation(options));
     const body = toBuffer(data);
     const created = await this.#send({ ...request, target, body, writes: true }, options);
     return { path: created.path, data: body, etag: created.stat.etag };
@@ -312,6 +312,15 @@ export class Client {
       throw held.lose(code, message);
     }
   }
+}
+
+/**
+ * Returns the parameters for a new node. A computed `ttlMs` of 0 must not mean for ever.
+ * @param {{ parents?: boolean, ttlMs?: number }} options
+ */
+function creation({ parents, ttlMs }) {
+  demand(ttlMs === undefined || ttlMs > 0, "ttlMs must be more than 0 milliseconds", ttlMs);
+  return { parents: parents || null, ttl: duration("ttlMs", ttlMs) };
 }
 
 /**

@@ -18,18 +18,21 @@ export class Client {
   /** Lists the names of a node's children, in byte order. */
   children(path: string): Promise<string[]>;
 
-  /** Sets a node's data. Without `ifMatch`, it creates a missing node. */
+  /**
+   * Sets a node's data. Without `ifMatch`, it creates a missing node. A node with a `ttlMs` is
+   * deleted when it hasn't been set for that long.
+   */
   set(
     path: string,
     data: Data,
-    options?: { ifMatch?: string; parents?: boolean; fence?: Grant },
+    options?: { ifMatch?: string; parents?: boolean; ttlMs?: number; fence?: Grant },
   ): Promise<Node>;
 
   /** Creates a node, or throws node_exists. `sequence` appends the next number to the path. */
   create(
     path: string,
     data?: Data,
-    options?: { sequence?: boolean; parents?: boolean; fence?: Grant },
+    options?: { sequence?: boolean; parents?: boolean; ttlMs?: number; fence?: Grant },
   ): Promise<Node>;
 
   /** Deletes a node, and returns whether it existed. With `ifMatch`, it must exist. */

@@ -121,10 +121,14 @@ class Client(Closing):
         *,
         if_match: str = UNGUARDED,
         parents: bool = False,
+        ttl: float | None = None,
         fence: Grant = UNGUARDED,
     ) -> Node:
-        """Sets a node's data. Without `if_match`, it creates a missing node."""
-        target, data = url(_node(path), parents=parents or None), to_bytes(data)
+        """Sets a node's data. Without `if_match`, it creates a missing node.
+
+        A node with a `ttl` is deleted when it hasn't been set for that many seconds.
+        """
+        target, data = url(_node(path), parents=parents or None, ttl=_ttl(ttl)), to_bytes(data)
         node = self.request("PUT", target, body=data, headers=_condition(if_match), fence=fence)
         return Node(path, data, node["stat"]["etag"])
 
@@ -135,6 +139,7 @@ class Client(Closing):
         *,
         sequence: bool = False,
         parents: bool = False,
+        ttl: float | None = None,
         fence: Grant = UNGUARDED,
     ) -> Node:
         """Creates a node, or raises node_exists. `sequence` appends the next number to the path."""
@@ -143,7 +148,7 @@ class Client(Closing):
             parent, _, prefix = path.rpartition("/")
             method, target, headers = "POST", url(_node(parent or "/"), sequence=prefix), {}
 
-        target, data = url(target, parents=parents or None), to_bytes(data)
+        target, data = url(target, parents=parents or None, ttl=_ttl(ttl)), to_bytes(data)
         node = self.request(method, target, body=data, headers=headers, fence=fence)
         return Node(node["path"], data, node["stat"]["etag"])
 
@@ -418,6 +423,14 @@ def _condition(etag: str) -> dict[str, str]:
 def _duration(name: str, value: float) -> str | None:
     _check_seconds(name, value, 0)
     return f"{max(round(1000 * value), 1)}ms" if value else None
+
+
+def _ttl(ttl: float | None) -> str | None:
+    """Refuses 0, because a computed ttl must not make a node that stays for ever."""
+    if ttl is None:
+        return None
+    _check_seconds("ttl", ttl, 0.001)
+    return _duration("ttl", ttl)
 
 
 def check_job_timeout(seconds: float | None) -> None:

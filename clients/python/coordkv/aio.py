@@ -108,11 +108,15 @@ class Client(_Closing):
         *,
         if_match: str = UNGUARDED,
         parents: bool = False,
+        ttl: float | None = None,
         fence: Grant = UNGUARDED,
     ) -> Node:
-        """Sets a node's data. Without `if_match`, it creates a missing node."""
+        """Sets a node's data. Without `if_match`, it creates a missing node.
+
+        A node with a `ttl` is deleted when it hasn't been set for that many seconds.
+        """
         return await self._call(
-            lambda c: c.set(path, data, if_match=if_match, parents=parents, fence=fence)
+            lambda c: c.set(path, data, if_match=if_match, parents=parents, ttl=ttl, fence=fence)
         )
 
     async def create(
@@ -122,11 +126,12 @@ class Client(_Closing):
         *,
         sequence: bool = False,
         parents: bool = False,
+        ttl: float | None = None,
         fence: Grant = UNGUARDED,
     ) -> Node:
         """Creates a node, or raises node_exists. `sequence` appends the next number to the path."""
         return await self._call(
-            lambda c: c.create(path, data, sequence=sequence, parents=parents, fence=fence)
+            lambda c: c.create(path, data, sequence=sequence, parents=parents, ttl=ttl, fence=fence)
         )
 
     async def delete(

@@ -41,6 +41,7 @@ class SettingsTest(FakeCluster):
             "drain": lambda value: self.client.work("q", print, drain=value),
             "every": lambda value: self.client.once("j", print, every=value),
             "delay": lambda value: self.client.push("q", "", delay=value),
+            "ttl": lambda value: self.client.set("/a", "", ttl=value),
             "at_least": lambda value: self.client.lock("l", at_least=value),
         }
         for name, value in itertools.product(calls, [-1, "3s", True, float("nan")]):

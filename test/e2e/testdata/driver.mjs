@@ -9,7 +9,7 @@ import { createInterface } from "node:readline";
 
 import { Client } from "../../../clients/node/src/index.js";
 
-const TIMES = ["timeout", "sessionTtl", "wait", "grace", "drain", "jobTimeout", "atLeast", "delay", "every"];
+const TIMES = ["timeout", "sessionTtl", "wait", "grace", "drain", "jobTimeout", "atLeast", "delay", "every", "ttl"];
 
 const objects = new Map();
 const endings = new Map();
