@@ -42,6 +42,7 @@ func TestLanguagesCalls(t *testing.T) {
 	for _, scenario := range []libraryScenario{
 		{"nodes", "", libraryNodes},
 		{"ttl", "", libraryTTL},
+		{"hints", "", libraryHints},
 		{"odd-names", "", libraryOddNames},
 		{"pages", "", libraryPages},
 		{"txn", "", libraryTxn},

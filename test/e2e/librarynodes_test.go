@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 )
 
 // allBytes returns data for a driver with every byte, which is no valid UTF-8.
@@ -73,6 +74,35 @@ func libraryTTL(s *stage) {
 	s.await("the nodes with a short TTL have expired", func() bool {
 		return c.do("children", s.dir).has([]string{"a", "persistent"})
 	})
+}
+
+// libraryHints makes a newcomer's first mistakes.
+func libraryHints(s *stage) {
+	c, path := s.client(nil), s.dir+"/no parent/a"
+	expect := func(r reply, code, hint string, want bool) {
+		s.t.Helper()
+		if strings.Contains(r.fails(code).text("hint"), hint) != want {
+			s.t.Errorf("%v; want %q in its hint: %t", r, hint, want)
+		}
+	}
+
+	option, field := "parents=True", `"parents": True`
+	if s.language.name == "node" {
+		option, field = "{ parents: true }", "add parents: true"
+	}
+	expect(c.try("set", path, "x"), "no_node", option, true)
+	expect(c.try("create", path, "x"), "no_node", option, true)
+	expect(c.try("create", path, "x", named{"sequence": true}), "no_node", option, true)
+	expect(c.try("set", path, "x", named{"if_match": "1.0"}), "no_node", option, false)
+	expect(c.try("txn", []dict{{"op": "create", "path": path}}), "no_node", field, true)
+	c.do("txn", []dict{{"op": "create", "path": path, "parents": true}})
+
+	for _, r := range []reply{
+		c.try("lock", "a/b", aBlock), c.try("elect", "a/b", aBlock), c.try("work", "a/b", aBlock),
+		c.try("once", "a/b", aBlock, hourly), c.try("push", "a/b", "x"), c.try("config", "a/b"),
+	} {
+		expect(r, "bad_path", "billing-eu", true)
+	}
 }
 
 // libraryOddNames goes through a proxy, and lets another client confirm the names.

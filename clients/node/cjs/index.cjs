@@ -499,6 +499,22 @@ var Backoff = class {
   }
 };
 
+// src/hints.js
+var import_node_querystring = require("node:querystring");
+var SLASH = 'Use a name without a slash, such as "billing-eu" instead of "billing/eu".';
+var PARENT = "Create the parent first, or give set or create the option { parents: true }.";
+var IN_TXN = "If the operation creates a node, create its parent first, or add parents: true to it.";
+function hintFor({ method, target }, { code, detail, path, hint }) {
+  if (code === "bad_path" && detail?.includes("can't contain a slash")) return SLASH;
+  if (code !== "no_node") return hint;
+  if (target === "/v1/txn") return IN_TXN;
+  const node2 = /^\/v1\/nodes(\/[^?]*)/.exec(target);
+  if (!node2) return hint;
+  const otherIsMissing = method === "PUT" && path !== (0, import_node_querystring.unescape)(node2[1]);
+  return otherIsMissing || /[?&]sequence\b/.test(target) ? PARENT : hint;
+}
+__name(hintFor, "hintFor");
+
 // src/pool.js
 var import_node_http = __toESM(require("node:http"), 1);
 var import_node_https = __toESM(require("node:https"), 1);
@@ -1047,7 +1063,7 @@ var Transport = class {
     if (isProblem) {
       this.reached = true;
       const detail = [result.operation, result.detail].filter(Boolean).join(": ");
-      error = new CoordError(result.code, detail, result.hint);
+      error = new CoordError(result.code, detail, hintFor(request, result));
       problems.set(error, result);
     } else if (status === 413) {
       error = new CoordError("too_large", `the proxy at ${endpoint2} refuses a body of this size`);

@@ -2,6 +2,7 @@
 import { now } from "./clock.js";
 import { CoordError, OutcomeUnknownError, ours } from "./errors.js";
 import { atLimit, fromMember, problems, temporary, unreachable } from "./errors.js";
+import { hintFor } from "./hints.js";
 import { Pool } from "./pool.js";
 import { PREFERENCE, hasEvents, resultOf } from "./progress.js";
 import { Scope } from "./scope.js";
@@ -213,7 +214,7 @@ export class Transport {
     if (isProblem) {
       this.reached = true;
       const detail = [result.operation, result.detail].filter(Boolean).join(": ");
-      error = new CoordError(result.code, detail, result.hint);
+      error = new CoordError(result.code, detail, hintFor(request, result));
       problems.set(error, result);
     } else if (status === 413) {
       error = new CoordError("too_large", `the proxy at ${endpoint} refuses a body of this size`);

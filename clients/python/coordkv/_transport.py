@@ -15,6 +15,7 @@ from http.client import HTTPException, HTTPResponse
 from typing import Any
 
 from ._errors import CoordError, OutcomeUnknownError, from_signal_handler, unreachable
+from ._hints import hint_for
 from ._pool import MAX_IDLE, Pool
 from ._progress import EVENTS, PREFERENCE, read_last_line, result_of
 from ._scope import Scope
@@ -230,7 +231,8 @@ class Transport:
         if is_problem:
             self.reached = True
             detail = ": ".join(filter(None, [fields.get("operation"), fields.get("detail")]))
-            error = CoordError(fields["code"], detail, fields.get("hint", ""))
+            hint = hint_for(request.method, request.target, fields)
+            error = CoordError(fields["code"], detail, hint)
             error._outcome, error._of_operation = fields["outcome"], "operation" in fields
             error._from_member = True
             error._at_limit = error.code == "rate_limited" and "limit" in fields

@@ -9,6 +9,7 @@ from coordkv._errors import unreachable
 from coordkv._lease import Lease
 from coordkv._scope import Scope
 from coordkv._transport import Request
+from coordkv._transport import Request
 
 from .fake import FakeCluster
 
@@ -24,7 +25,7 @@ class LimitsTest(FakeCluster):
         response.headers.get_content_type.return_value = "application/problem+json"
         body = json.dumps({"code": "rate_limited", "outcome": "refused", **fields})
         with self.assertRaises(coordkv.CoordError) as raised:
-            self.client._where()[0]._parse("a", None, response, body)
+            self.client._where()[0]._parse("a", Request("GET", "/"), response, body)
         return raised.exception
 
     def test_write_goes_without_a_lease_at_the_limit_of_sessions(self):
