@@ -134,6 +134,7 @@ func TestLanguagesCalls(t *testing.T) {
 		{"abort-holders", "node asyncio", libraryAbortHolders},
 		{"abort-in-outage", "", libraryAbortInOutage},
 		{"abort-write", "node asyncio", libraryAbortWrite},
+		{"abort-sent-write", "node", libraryAbortSentWrite},
 		{"abort-drain", "node", libraryAbortDrain},
 		{"cancel-drain", "asyncio", libraryCancelDrain},
 		{"cancel-waits", "asyncio", libraryCancelWaits},

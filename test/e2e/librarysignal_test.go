@@ -145,6 +145,27 @@ func libraryAbortWrite(s *stage) {
 	}
 }
 
+// libraryAbortSentWrite aborts a write that has taken effect, but has no response yet.
+func libraryAbortSentWrite(s *stage) {
+	path := s.dir + "/sent"
+	c, _ := s.relayed(func(r *http.Response) bool {
+		if r.Request.Method != http.MethodPut || r.Request.URL.Path != "/v1/nodes"+path {
+			return true
+		}
+		<-r.Request.Context().Done()
+		return false
+	})
+
+	controller := c.do("AbortController")
+	writing := c.begin("set", path, "x", named{"signal": controller})
+	s.await("the write has taken effect", func() bool { return c.do("get", path).Value != nil })
+	controller.do("abort")
+	writing.next().raises("OutcomeUnknownError")
+
+	c.try("delete", path, named{"signal": controller}).raises("AbortError")
+	c.do("delete", path).is(true)
+}
+
 // libraryAbortDrain shows that a signal drains only its worker, unless it is that of a lost grant.
 func libraryAbortDrain(s *stage) {
 	c := s.client(nil)

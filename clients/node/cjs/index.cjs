@@ -76,6 +76,7 @@ function unreachable(detail, sent = false) {
   return error;
 }
 __name(unreachable, "unreachable");
+var closed = /* @__PURE__ */ __name(() => new CoordError("closed", "the client is closed", "Create a new one."), "closed");
 function ours(error) {
   if (error instanceof CoordError) return error;
   throw error;
@@ -139,6 +140,9 @@ var Alarm = class {
 
 // src/values.js
 var import_node_util = require("node:util");
+var BARE_SIGNAL = "a signal is ignored unless it is given as { signal }";
+var MAX_WARNINGS = 100;
+var warned = /* @__PURE__ */ new Set();
 function demand(valid, rule, value) {
   if (!valid) throw new TypeError(`${rule}, not ${(0, import_node_util.inspect)(value, { depth: 0 })}`);
 }
@@ -149,8 +153,32 @@ function allow(options, ...names) {
   for (const name of Object.keys(options)) {
     demand(names.includes(name), `the options are ${names.join(", ")}`, name);
   }
+  if (isSignal(options)) warnOnce(BARE_SIGNAL);
 }
 __name(allow, "allow");
+function tolerate(call, options, ...names) {
+  if (!options || typeof options !== "object") return;
+  if (isSignal(options)) return warnOnce(BARE_SIGNAL);
+  for (const name of Object.keys(options).filter((each) => !names.includes(each))) {
+    warnOnce(`${call} ignores the option ${(0, import_node_util.inspect)(name, { maxStringLength: 64 })}`);
+  }
+}
+__name(tolerate, "tolerate");
+function onlySignal(call, options) {
+  tolerate(call, options, "signal");
+  const signal = typeof options === "object" ? options?.signal : void 0;
+  if (isSignal(signal)) return signal;
+  if (signal) warnOnce(`${call} ignores its option signal, which isn't an AbortSignal`);
+  return void 0;
+}
+__name(onlySignal, "onlySignal");
+var isSignal = /* @__PURE__ */ __name((value) => typeof value?.addEventListener === "function", "isSignal");
+function warnOnce(mistake) {
+  if (warned.has(mistake) || warned.size >= MAX_WARNINGS) return;
+  warned.add(mistake);
+  process.emitWarning(`coord: ${mistake}`);
+}
+__name(warnOnce, "warnOnce");
 function checkTime(name, value, least) {
   const valid = typeof value === "number" && value >= least && value <= 1e9;
   demand(valid, `${name} must be a number of milliseconds from ${least} to 1e9`, value);
@@ -373,7 +401,7 @@ var LAST_RESPONSE = 900;
 var MIN_RELEASE_WAIT = 250;
 var listening = /* @__PURE__ */ new WeakMap();
 function listen(signal, scope) {
-  demand(typeof signal.addEventListener === "function", "signal must be an AbortSignal", signal);
+  demand(isSignal(signal), "signal must be an AbortSignal", signal);
   const shared = listening.get(signal) ?? {
     scopes: /* @__PURE__ */ new Set(),
     abort: /* @__PURE__ */ __name(() => shared.scopes.forEach((each) => each.abort(signal.reason)), "abort")
@@ -408,7 +436,7 @@ var Scope = class {
     };
   }
   check() {
-    if (this.cancelled) throw new CoordError("closed", "the client is closed", "Create a new one.");
+    if (this.cancelled) throw closed();
   }
   /** Reacts to the program's signal. @type {(reason: unknown) => void} */
   abort() {
@@ -473,6 +501,24 @@ var Requests = class extends Scope {
     const interrupted = this.#interruptedAt;
     if (interrupted === Infinity) return began + RELEASE_WAIT;
     return Math.max(interrupted + RELEASE_WAIT, began + MIN_RELEASE_WAIT);
+  }
+};
+var AbortableWrite = class extends Requests {
+  static {
+    __name(this, "AbortableWrite");
+  }
+  #parent;
+  /** @param {Scope | undefined} parent @param {AbortSignal} signal */
+  constructor(parent, signal) {
+    super(parent, signal);
+    this.#parent = parent;
+  }
+  check() {
+    this.#parent?.check();
+    super.check();
+  }
+  abort() {
+    this.stop();
   }
 };
 var Backoff = class {
@@ -637,20 +683,29 @@ var Turns = class {
   /**
    * The wait for a turn counts towards the timeout only while no call is answered.
    * @param {number} timeout @param {(end: number) => Promise<any>} call
+   * @param {import("./scope.js").Scope} [scope] ends the wait for a turn
    */
-  run(timeout, call) {
+  run(timeout, call, scope) {
     const began = now();
-    return this.#calls.run(async () => {
-      const end = Math.max(began, this.#progress) + timeout;
-      if (now() >= end) throw unreachable("not sent, because earlier calls got no response");
-      try {
-        const result = await call(end);
-        this.#progress = now();
-        return result;
-      } catch (error) {
-        if (!temporary.has(ours(error))) this.#progress = now();
-        throw error;
-      }
+    return new Promise((resolve2, reject) => {
+      const leave = /* @__PURE__ */ __name(() => reject(closed()), "leave");
+      scope?.check();
+      scope?.onCancel.add(leave);
+      const turn = /* @__PURE__ */ __name(async () => {
+        scope?.onCancel.delete(leave);
+        scope?.check();
+        const end = Math.max(began, this.#progress) + timeout;
+        if (now() >= end) throw unreachable("not sent, because earlier calls got no response");
+        try {
+          const result = await call(end);
+          this.#progress = now();
+          return result;
+        } catch (error) {
+          if (!temporary.has(ours(error)) && !scope?.cancelled) this.#progress = now();
+          throw error;
+        }
+      }, "turn");
+      this.#calls.run(turn).then(resolve2, reject);
     });
   }
 };
@@ -2106,9 +2161,9 @@ async function* events(transport, scope, what, target, response) {
   }
 }
 __name(events, "events");
-function liveConfig(transport, target, first, onChange) {
+function liveConfig(transport, target, first, onChange, signal) {
   const what = `configuration ${first.app}`;
-  const scope = new Scope(transport.root);
+  const scope = new Scope(transport.root, signal);
   const backoff = new Backoff(scope, transport.settings.warn, what);
   const error = (
     /** @type {CoordError | null} */
@@ -2150,7 +2205,7 @@ function liveConfig(transport, target, first, onChange) {
     }
   }
   __name(follow, "follow");
-  void follow(first.next);
+  void follow(first.next).then(config.close);
   return config;
 }
 __name(liveConfig, "liveConfig");
@@ -2274,8 +2329,10 @@ var Client = class {
   /** Workers and registrations, which bring in new work, and so end first. @type {Set<Holder>} */
   #intake = /* @__PURE__ */ new Set();
   #closing = false;
-  /** @param {ClientOptions} options */
-  constructor(options = {}) {
+  /** @param {ClientOptions | URL} options @param {unknown} [misplaced] */
+  constructor(options = {}, misplaced = void 0) {
+    if (options instanceof URL) options = { endpoints: options };
+    tolerate("the second argument of Client", misplaced);
     this.#transport = new Transport(new Settings(options));
     this.#writer = new Writer(this.#transport);
     this.#spares = new SpareLeases(this.#transport.root);
@@ -2288,33 +2345,34 @@ var Client = class {
     await this.#transport.close();
   }
   /** @type {Api["get"]} */
-  async get(path) {
-    const found = await this.request("GET", node(path)).catch(ignoring("no_node"));
+  async get(path, options = {}) {
+    const found = await this.#read(node(path), onlySignal("get", options), "no_node");
     return found && { path, data: decodeData(found).data, etag: found.stat.etag };
   }
   /** @type {Api["children"]} */
-  async children(path) {
+  async children(path, options = {}) {
+    const signal = onlySignal("children", options);
     const names = [];
     let page = (
       /** @type {Json} */
       { next: null }
     );
     while ("next" in page) {
-      page = await this.request("GET", url(node(path), { children: true, after: page.next }));
+      page = await this.#read(url(node(path), { children: true, after: page.next }), signal);
       for (const child of page.children) names.push(child.name);
     }
     return names;
   }
   /** @type {Api["set"]} */
   async set(path, data, options = {}) {
-    allow(options, "ifMatch", "parents", "ttlMs", "fence");
+    allow(options, "ifMatch", "parents", "ttlMs", "fence", "signal");
     const [target, body] = [url(node(path), creation(options)), toBuffer(data)];
     const { stat } = await this.#send({ method: "PUT", target, body, writes: true }, options);
     return { path, data: body, etag: stat.etag };
   }
   /** @type {Api["create"]} */
   async create(path, data = "", options = {}) {
-    allow(options, "sequence", "parents", "ttlMs", "fence");
+    allow(options, "sequence", "parents", "ttlMs", "fence", "signal");
     let request = { method: "PUT", target: node(path), headers: { "if-none-match": "*" } };
     if (options.sequence) {
       const slash = path.lastIndexOf("/");
@@ -2328,14 +2386,14 @@ var Client = class {
   }
   /** @type {Api["delete"]} */
   async delete(path, options = {}) {
-    allow(options, "ifMatch", "recursive", "fence");
+    allow(options, "ifMatch", "recursive", "fence", "signal");
     const target = url(node(path), { recursive: options.recursive || null });
-    const deleting = this.#send({ method: "DELETE", target, writes: true }, options);
-    return Boolean(await (options.ifMatch ? deleting : deleting.catch(ignoring("no_node"))));
+    const missing = options.ifMatch ? void 0 : "no_node";
+    return Boolean(await this.#send({ method: "DELETE", target, writes: true }, options, missing));
   }
   /** @type {Api["txn"]} */
   async txn(ops, options = {}) {
-    allow(options, "checks", "fence");
+    allow(options, "checks", "fence", "signal");
     demand(Array.isArray(ops), "the operations must be an array", ops);
     const body = toJson({ ops: ops.map(encodeData), checks: options.checks?.map(encodeData) });
     const writes = ops.some(({ op }) => !READ.test(op));
@@ -2390,37 +2448,38 @@ var Client = class {
     await holder.serve(elect(holder, name, lead));
   }
   /** @type {Api["leader"]} */
-  async leader(name) {
+  async leader(name, options = {}) {
     const target = `/v1/elections/${escapeName(name)}`;
-    const it = (await this.request("GET", target).catch(ignoring("no_lock")))?.leader;
+    const it = (await this.#read(target, onlySignal("leader", options), "no_lock"))?.leader;
     return it ? { candidate: it.candidate, value: it.value ?? "", token: BigInt(it.term) } : null;
   }
   /** @type {Api["register"]} */
-  async register(service, instance) {
-    allow(instance, "id", "address", "port", "tags", "meta");
-    const { id, ...fields } = instance;
+  async register(service, instance, misplaced = void 0) {
+    allow(instance, "id", "address", "port", "tags", "meta", "signal");
+    tolerate("the third argument of register", misplaced);
+    const { id, signal, ...fields } = instance;
     demand(id, "an instance needs an id", id);
     const target = `/v1/services/${escapeName(service)}/instances/${escapeName(id)}`;
     const request = { method: "PUT", target, body: toJson(fields) };
-    const holder = new Holder(this.#transport, `${id} of service ${service}`, request);
+    const holder = new Holder(this.#transport, `${id} of service ${service}`, request, { signal });
     this.#addIntake(holder);
     const first = holder.acquire();
     const failed = /* @__PURE__ */ __name(() => {
     }, "failed");
     void holder.serve(first.then((held) => keepRegistered(holder, held), failed));
     await first.catch(async (error) => {
-      await this.#outlastDrain();
-      throw error;
+      await this.#outlastDrain(signal);
+      throw signal?.aborted ? signal.reason : error;
     });
     return { close: /* @__PURE__ */ __name(() => holder.close(), "close") };
   }
   /** @type {Api["instances"]} */
   async instances(service, options = {}) {
-    allow(options, "tags");
+    allow(options, "tags", "signal");
     const target = url(`/v1/services/${escapeName(service)}`, { passing: true, tag: options.tags });
     const found = (
       /** @type {Json[]} */
-      (await this.request("GET", target)).instances
+      (await this.#read(target, options.signal)).instances
     );
     return found.map(({ id, address, port, tags, meta }) => {
       return { id, address, port, tags: tags ?? [], meta: meta ?? {} };
@@ -2428,16 +2487,16 @@ var Client = class {
   }
   /** @type {Api["config"]} */
   async config(app, options = {}) {
-    allow(options, "onChange");
+    allow(options, "onChange", "signal");
     const { onChange = /* @__PURE__ */ __name(() => {
-    }, "onChange") } = options;
+    }, "onChange"), signal } = options;
     const notify = eager("onChange", onChange);
     const target = `/v1/config/${escapeName(app)}`;
-    return liveConfig(this.#transport, target, await this.request("GET", target), notify);
+    return liveConfig(this.#transport, target, await this.#read(target, signal), notify, signal);
   }
   /** @type {Api["push"]} */
   async push(queue, data, options = {}) {
-    allow(options, "delayMs", "priority", "fence");
+    allow(options, "delayMs", "priority", "fence", "signal");
     const { delayMs, priority, ...guards } = options;
     const query = { delay: duration("delayMs", delayMs), priority };
     const target = `/v1/queues/${escapeName(queue)}/items`;
@@ -2475,7 +2534,7 @@ var Client = class {
   }
   /** @type {Api["request"]} */
   async request(method, path, options = {}) {
-    allow(options, "query", "body", "headers", "fence");
+    allow(options, "query", "body", "headers", "fence", "signal");
     demand(/^\/[!-~]*$/.test(path), "a path must begin with a slash, and be percent-encoded", path);
     const { query = {}, body, headers = {} } = options;
     const request = { method: method.toUpperCase(), target: url(path, query) };
@@ -2489,12 +2548,18 @@ var Client = class {
     else if (WAITS_BY_DEFAULT.test(`${request.method} ${request.target}`)) request.wait = 3e4;
     return this.#send(request, options);
   }
+  /** @param {string} target @param {AbortSignal} [signal] @param {string} [missing] */
+  #read(target, signal, missing) {
+    return this.#send({ method: "GET", target }, { signal }, missing);
+  }
   /**
    * A guard that is present but undefined usually comes from a variable that was never set.
-   * @param {Request} request @param {{ fence?: Grant, ifMatch?: string }} guards
+   * @param {Request} request
+   * @param {{ fence?: Grant, ifMatch?: string, signal?: AbortSignal }} guards
+   * @param {string} [missing] the code of an error that becomes null
    */
-  async #send(request, guards) {
-    const { fence, ifMatch } = guards;
+  async #send(request, guards, missing) {
+    const { fence, ifMatch, signal } = guards;
     const headers = request.headers ??= {};
     const { held, requests } = (fence && fences.get(fence)) ?? {};
     if ("ifMatch" in guards) {
@@ -2509,18 +2574,26 @@ var Client = class {
     const { root, settings } = this.#transport;
     const needsKey = request.writes && !("idempotency-key" in headers);
     const keyed = needsKey && DATA_ROUTE.test(request.target);
+    const fencedWrite = request.writes && !request.wait && requests;
+    const parent = keyed ? requests : fencedWrite || root;
+    const own = signal && new (request.writes ? AbortableWrite : Scope)(parent, signal);
     const call = /* @__PURE__ */ __name(async (end) => {
       root.check();
-      if (keyed) return this.#writer.write(requests, request, end);
-      const fencedWrite = request.writes && !request.wait && requests;
-      return this.#transport.call(fencedWrite || root, request, end);
+      if (keyed) return this.#writer.write(own || parent, request, end);
+      return this.#transport.call(own || parent || root, request, end);
     }, "call");
     try {
-      return await (request.wait ? call() : this.#turns.run(settings.timeout, call));
-    } catch (error) {
-      const { code, message } = ours(error);
-      if (!held || code !== "stale_token" || problems.get(ours(error))?.operation) throw error;
-      throw held.lose(code, message);
+      return await (request.wait ? call() : this.#turns.run(settings.timeout, call, own));
+    } catch (failure) {
+      const error = ours(failure);
+      const lost = held && error.code === "stale_token" && !problems.get(error)?.operation;
+      if (lost) throw held.lose(error.code, error.message);
+      if (error.code === missing) return null;
+      if (!signal?.aborted) throw error;
+      if (!(error instanceof OutcomeUnknownError)) throw signal.reason;
+      throw Object.assign(error, { cause: signal.reason });
+    } finally {
+      if (own) await own.close();
     }
   }
 };

@@ -4,7 +4,7 @@ import type { SecureContextOptions } from "node:tls";
 
 /** A client of coord. It connects when it is first used. `coord manual node` shows its guide. */
 export class Client {
-  constructor(options?: ClientOptions);
+  constructor(options?: ClientOptions | URL);
 
   /**
    * Ends registrations and workers, and waits for the jobs that have a `drainMs`. Then it signals
@@ -14,10 +14,10 @@ export class Client {
   close(): Promise<void>;
 
   /** Reads a node, or returns null if it doesn't exist. */
-  get(path: string): Promise<Node | null>;
+  get(path: string, options?: Abortable | number): Promise<Node | null>;
 
   /** Lists the names of a node's children, in byte order. */
-  children(path: string): Promise<string[]>;
+  children(path: string, options?: Abortable | number): Promise<string[]>;
 
   /**
    * Sets a node's data. Without `ifMatch`, it creates a missing node. A node with a `ttlMs` is
@@ -26,24 +26,24 @@ export class Client {
   set(
     path: string,
     data: Data,
-    options?: { ifMatch?: string; parents?: boolean; ttlMs?: number; fence?: Grant },
+    options?: { ifMatch?: string; parents?: boolean; ttlMs?: number } & Write,
   ): Promise<Node>;
 
   /** Creates a node, or throws node_exists. `sequence` appends the next number to the path. */
   create(
     path: string,
     data?: Data,
-    options?: { sequence?: boolean; parents?: boolean; ttlMs?: number; fence?: Grant },
+    options?: { sequence?: boolean; parents?: boolean; ttlMs?: number } & Write,
   ): Promise<Node>;
 
   /** Deletes a node, and returns whether it existed. With `ifMatch`, it must exist. */
   delete(
     path: string,
-    options?: { ifMatch?: string; recursive?: boolean; fence?: Grant },
+    options?: { ifMatch?: string; recursive?: boolean } & Write,
   ): Promise<boolean>;
 
   /** Executes all operations or none. They are those of the HTTP API, with Buffers as data. */
-  txn(ops: Json[], options?: { checks?: Json[]; fence?: Grant }): Promise<Json[]>;
+  txn(ops: Json[], options?: { checks?: Json[] } & Write): Promise<Json[]>;
 
   /** Returns every later change, once and in order, until `signal` or the client ends it. */
   watch(
@@ -90,25 +90,31 @@ export class Client {
   ): Promise<void>;
 
   /** Returns the leader of an election, if there is one. */
-  leader(name: string): Promise<Leader | null>;
+  leader(name: string, options?: Abortable | number): Promise<Leader | null>;
 
-  /** Registers an instance, and again after each loss. While the id is taken, it waits. */
+  /**
+   * Registers an instance, and again after each loss. While the id is taken, it waits. `signal`
+   * ends that wait, or the registration.
+   */
   register(
     service: string,
-    instance: Pick<Instance, "id" | "address" | "port"> & Partial<Instance>,
+    instance: Pick<Instance, "id" | "address" | "port"> & Partial<Instance> & Abortable,
   ): Promise<Registration>;
 
   /** Lists the passing instances that have all the tags. */
-  instances(service: string, options?: { tags?: string[] }): Promise<Instance[]>;
+  instances(service: string, options?: { tags?: string[] } & Abortable): Promise<Instance[]>;
 
-  /** Reads a configuration, and follows it. */
-  config(app: string, options?: { onChange?(values: Config["values"]): unknown }): Promise<Config>;
+  /** Reads a configuration, and follows it until `close`, `signal` or the client ends that. */
+  config(
+    app: string,
+    options?: { onChange?(values: Config["values"]): unknown } & Abortable,
+  ): Promise<Config>;
 
   /** Adds an item to a queue, and returns its id. `priority` is 0 to 99; the highest is first. */
   push(
     queue: string,
     data: Data,
-    options?: { delayMs?: number; priority?: number; fence?: Grant },
+    options?: { delayMs?: number; priority?: number } & Write,
   ): Promise<string>;
 
   /** Calls `job` for each item until `signal` or the client ends. An error fails the attempt. */
@@ -136,13 +142,14 @@ export class Client {
   request(
     method: string,
     path: string,
-    options?: { query?: Json; body?: Data | Json; headers?: Record<string, string>; fence?: Grant },
+    options?: { query?: Json; body?: Data | Json; headers?: Record<string, string> } & Write,
   ): Promise<any>;
 }
 
 /** Endpoints, token and TLS default to the variables of the command. */
 export interface ClientOptions {
-  endpoints?: string | string[];
+  /** The default port is 7070. A URL drops the ports 80 and 443, so give those in a string. */
+  endpoints?: string | URL | (string | URL)[];
   token?: string;
   tls?: SecureContextOptions;
   /** The limit for a call with all its retries; 10,000 by default. */
@@ -228,6 +235,18 @@ export class OutcomeUnknownError extends CoordError {}
  * function has thrown another error after the signal, that error is the `cause`.
  */
 export class GrantLostError extends CoordError {}
+
+/** `get`, `children` and `leader` ignore a number in its place, so that `map` can call them. */
+type Abortable = {
+  /** Ends the call with the signal's reason. */
+  signal?: AbortSignal;
+};
+
+type Write = {
+  fence?: Grant;
+  /** Ends the call with the signal's reason, or with OutcomeUnknownError if it may take effect. */
+  signal?: AbortSignal;
+};
 
 type Data = string | Uint8Array;
 type Json = Record<string, any>;

@@ -1,17 +1,17 @@
 // The calls of a client, as requests of the HTTP API. index.d.ts describes them.
-import { hasOwnCause, ignoring, ours, problems } from "./errors.js";
+import { OutcomeUnknownError, hasOwnCause, ignoring, ours, problems } from "./errors.js";
 import { fences } from "./grant.js";
 import { Holder } from "./holder.js";
 import { PROCESS_NAME } from "./lease.js";
 import { elect, hold, keepRegistered, runOnce, work } from "./recipes.js";
-import { Scope } from "./scope.js";
+import { AbortableWrite, Scope } from "./scope.js";
 import { Settings } from "./settings.js";
 import { SpareLeases } from "./spares.js";
 import { Transport } from "./transport.js";
 import { Turns } from "./turns.js";
 import { allow, checkTime, decodeData, demand, duration, eager } from "./values.js";
 import { encodeData, escapeName, escapePath, milliseconds } from "./values.js";
-import { toBuffer, toJson, url } from "./values.js";
+import { onlySignal, toBuffer, toJson, tolerate, url } from "./values.js";
 import { liveConfig, watch } from "./watch.js";
 import { DATA_ROUTE, Writer } from "./writer.js";
 
@@ -36,8 +36,10 @@ export class Client {
   #intake = new Set();
   #closing = false;
 
-  /** @param {ClientOptions} options */
-  constructor(options = {}) {
+  /** @param {ClientOptions | URL} options @param {unknown} [misplaced] */
+  constructor(options = {}, misplaced = undefined) {
+    if (options instanceof URL) options = { endpoints: options };
+    tolerate("the second argument of Client", misplaced);
     this.#transport = new Transport(new Settings(options));
     this.#writer = new Writer(this.#transport);
     this.#spares = new SpareLeases(this.#transport.root);
@@ -55,17 +57,18 @@ export class Client {
   }
 
   /** @type {Api["get"]} */
-  async get(path) {
-    const found = await this.request("GET", node(path)).catch(ignoring("no_node"));
+  async get(path, options = {}) {
+    const found = await this.#read(node(path), onlySignal("get", options), "no_node");
     return found && { path, data: decodeData(found).data, etag: found.stat.etag };
   }
 
   /** @type {Api["children"]} */
-  async children(path) {
+  async children(path, options = {}) {
+    const signal = onlySignal("children", options);
     const names = [];
     let page = /** @type {Json} */ ({ next: null });
     while ("next" in page) {
-      page = await this.request("GET", url(node(path), { children: true, after: page.next }));
+      page = await this.#read(url(node(path), { children: true, after: page.next }), signal);
       for (const child of page.children) names.push(child.name);
     }
     return names;
@@ -73,7 +76,7 @@ export class Client {
 
   /** @type {Api["set"]} */
   async set(path, data, options = {}) {
-    allow(options, "ifMatch", "parents", "ttlMs", "fence");
+    allow(options, "ifMatch", "parents", "ttlMs", "fence", "signal");
     const [target, body] = [url(node(path), creation(options)), toBuffer(data)];
     const { stat } = await this.#send({ method: "PUT", target, body, writes: true }, options);
     return { path, data: body, etag: stat.etag };
@@ -81,7 +84,7 @@ export class Client {
 
   /** @type {Api["create"]} */
   async create(path, data = "", options = {}) {
-    allow(options, "sequence", "parents", "ttlMs", "fence");
+    allow(options, "sequence", "parents", "ttlMs", "fence", "signal");
     /** @type {Request} */
     let request = { method: "PUT", target: node(path), headers: { "if-none-match": "*" } };
     if (options.sequence) {
@@ -98,15 +101,15 @@ export class Client {
 
   /** @type {Api["delete"]} */
   async delete(path, options = {}) {
-    allow(options, "ifMatch", "recursive", "fence");
+    allow(options, "ifMatch", "recursive", "fence", "signal");
     const target = url(node(path), { recursive: options.recursive || null });
-    const deleting = this.#send({ method: "DELETE", target, writes: true }, options);
-    return Boolean(await (options.ifMatch ? deleting : deleting.catch(ignoring("no_node"))));
+    const missing = options.ifMatch ? undefined : "no_node";
+    return Boolean(await this.#send({ method: "DELETE", target, writes: true }, options, missing));
   }
 
   /** @type {Api["txn"]} */
   async txn(ops, options = {}) {
-    allow(options, "checks", "fence");
+    allow(options, "checks", "fence", "signal");
     demand(Array.isArray(ops), "the operations must be an array", ops);
     const body = toJson({ ops: ops.map(encodeData), checks: options.checks?.map(encodeData) });
     const writes = ops.some(({ op }) => !READ.test(op));
@@ -169,37 +172,38 @@ export class Client {
   }
 
   /** @type {Api["leader"]} */
-  async leader(name) {
+  async leader(name, options = {}) {
     const target = `/v1/elections/${escapeName(name)}`;
-    const it = (await this.request("GET", target).catch(ignoring("no_lock")))?.leader;
+    const it = (await this.#read(target, onlySignal("leader", options), "no_lock"))?.leader;
     return it ? { candidate: it.candidate, value: it.value ?? "", token: BigInt(it.term) } : null;
   }
 
   /** @type {Api["register"]} */
-  async register(service, instance) {
-    allow(instance, "id", "address", "port", "tags", "meta");
-    const { id, ...fields } = instance;
+  async register(service, instance, misplaced = undefined) {
+    allow(instance, "id", "address", "port", "tags", "meta", "signal");
+    tolerate("the third argument of register", misplaced);
+    const { id, signal, ...fields } = instance;
     demand(id, "an instance needs an id", id);
     const target = `/v1/services/${escapeName(service)}/instances/${escapeName(id)}`;
     const request = { method: "PUT", target, body: toJson(fields) };
-    const holder = new Holder(this.#transport, `${id} of service ${service}`, request);
+    const holder = new Holder(this.#transport, `${id} of service ${service}`, request, { signal });
     this.#addIntake(holder);
 
     const first = holder.acquire();
     const failed = () => {}; // the caller gets that error
     void holder.serve(first.then((held) => keepRegistered(holder, held), failed));
     await first.catch(async (error) => {
-      await this.#outlastDrain();
-      throw error;
+      await this.#outlastDrain(signal);
+      throw signal?.aborted ? signal.reason : error;
     });
     return { close: () => holder.close() };
   }
 
   /** @type {Api["instances"]} */
   async instances(service, options = {}) {
-    allow(options, "tags");
+    allow(options, "tags", "signal");
     const target = url(`/v1/services/${escapeName(service)}`, { passing: true, tag: options.tags });
-    const found = /** @type {Json[]} */ ((await this.request("GET", target)).instances);
+    const found = /** @type {Json[]} */ ((await this.#read(target, options.signal)).instances);
     return found.map(({ id, address, port, tags, meta }) => {
       return { id, address, port, tags: tags ?? [], meta: meta ?? {} };
     });
@@ -207,16 +211,16 @@ export class Client {
 
   /** @type {Api["config"]} */
   async config(app, options = {}) {
-    allow(options, "onChange");
-    const { onChange = () => {} } = options;
+    allow(options, "onChange", "signal");
+    const { onChange = () => {}, signal } = options;
     const notify = eager("onChange", onChange);
     const target = `/v1/config/${escapeName(app)}`;
-    return liveConfig(this.#transport, target, await this.request("GET", target), notify);
+    return liveConfig(this.#transport, target, await this.#read(target, signal), notify, signal);
   }
 
   /** @type {Api["push"]} */
   async push(queue, data, options = {}) {
-    allow(options, "delayMs", "priority", "fence");
+    allow(options, "delayMs", "priority", "fence", "signal");
     const { delayMs, priority, ...guards } = options;
     const query = { delay: duration("delayMs", delayMs), priority };
     const target = `/v1/queues/${escapeName(queue)}/items`;
@@ -259,7 +263,7 @@ export class Client {
 
   /** @type {Api["request"]} */
   async request(method, path, options = {}) {
-    allow(options, "query", "body", "headers", "fence");
+    allow(options, "query", "body", "headers", "fence", "signal");
     demand(/^\/[!-~]*$/.test(path), "a path must begin with a slash, and be percent-encoded", path);
     const { query = {}, body, headers = {} } = options;
     /** @type {Request} */
@@ -276,12 +280,19 @@ export class Client {
     return this.#send(request, options);
   }
 
+  /** @param {string} target @param {AbortSignal} [signal] @param {string} [missing] */
+  #read(target, signal, missing) {
+    return this.#send({ method: "GET", target }, { signal }, missing);
+  }
+
   /**
    * A guard that is present but undefined usually comes from a variable that was never set.
-   * @param {Request} request @param {{ fence?: Grant, ifMatch?: string }} guards
+   * @param {Request} request
+   * @param {{ fence?: Grant, ifMatch?: string, signal?: AbortSignal }} guards
+   * @param {string} [missing] the code of an error that becomes null
    */
-  async #send(request, guards) {
-    const { fence, ifMatch } = guards;
+  async #send(request, guards, missing) {
+    const { fence, ifMatch, signal } = guards;
     const headers = (request.headers ??= {});
     const { held, requests } = (fence && fences.get(fence)) ?? {};
     if ("ifMatch" in guards) {
@@ -297,19 +308,31 @@ export class Client {
     const { root, settings } = this.#transport;
     const needsKey = request.writes && !("idempotency-key" in headers);
     const keyed = needsKey && DATA_ROUTE.test(request.target);
+    const fencedWrite = request.writes && !request.wait && requests;
+    const parent = keyed ? requests : fencedWrite || root; // a close doesn't end a keyed write
+    const own = signal && new (request.writes ? AbortableWrite : Scope)(parent, signal);
+
     /** @param {number} [end] */
     const call = async (end) => {
       root.check();
-      if (keyed) return this.#writer.write(requests, request, end);
-      const fencedWrite = request.writes && !request.wait && requests;
-      return this.#transport.call(fencedWrite || root, request, end);
+      if (keyed) return this.#writer.write(own || parent, request, end);
+      return this.#transport.call(own || parent || root, request, end);
     };
+
     try {
-      return await (request.wait ? call() : this.#turns.run(settings.timeout, call));
-    } catch (error) {
-      const { code, message } = ours(error);
-      if (!held || code !== "stale_token" || problems.get(ours(error))?.operation) throw error;
-      throw held.lose(code, message);
+      return await (request.wait ? call() : this.#turns.run(settings.timeout, call, own));
+    } catch (failure) {
+      const error = ours(failure);
+      const lost = held && error.code === "stale_token" && !problems.get(error)?.operation;
+      if (lost) throw held.lose(error.code, error.message);
+      if (error.code === missing) return null;
+      if (!signal?.aborted) throw error;
+
+      // The signal's reason would say that nothing has happened.
+      if (!(error instanceof OutcomeUnknownError)) throw signal.reason;
+      throw Object.assign(error, { cause: signal.reason });
+    } finally {
+      if (own) await own.close();
     }
   }
 }

@@ -43,6 +43,8 @@ export function unreachable(detail, sent = false) {
   return error;
 }
 
+export const closed = () => new CoordError("closed", "the client is closed", "Create a new one.");
+
 /** Returns a caught error if it is coord's, and throws any other. @param {unknown} error */
 export function ours(error) {
   if (error instanceof CoordError) return error;

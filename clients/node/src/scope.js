@@ -1,7 +1,7 @@
 // Cancellation: a client, its recipes and its watches form a tree that ends from the top.
 import { clearTimeout, now, setTimeout } from "./clock.js";
-import { CoordError } from "./errors.js";
-import { demand } from "./values.js";
+import { CoordError, closed } from "./errors.js";
+import { demand, isSignal } from "./values.js";
 
 const RELEASE_WAIT = 1000; // after the program's signal; then only close waits for the release
 const LAST_RESPONSE = 900; // the part of that time which a request under way may use up
@@ -15,7 +15,7 @@ const listening = new WeakMap();
 
 /** Returns the function that stops listening. @param {AbortSignal} signal @param {Scope} scope */
 function listen(signal, scope) {
-  demand(typeof signal.addEventListener === "function", "signal must be an AbortSignal", signal);
+  demand(isSignal(signal), "signal must be an AbortSignal", signal);
 
   /** @type {{ scopes: Set<Scope>, abort: () => void }} */
   const shared = listening.get(signal) ?? {
@@ -52,7 +52,7 @@ export class Scope {
   }
 
   check() {
-    if (this.cancelled) throw new CoordError("closed", "the client is closed", "Create a new one.");
+    if (this.cancelled) throw closed();
   }
 
   /** Reacts to the program's signal. @type {(reason: unknown) => void} */
@@ -123,6 +123,26 @@ export class Requests extends Scope {
     const interrupted = this.#interruptedAt;
     if (interrupted === Infinity) return began + RELEASE_WAIT;
     return Math.max(interrupted + RELEASE_WAIT, began + MIN_RELEASE_WAIT);
+  }
+}
+
+/** The attempts of a write that has a signal of its own. */
+export class AbortableWrite extends Requests {
+  #parent;
+
+  /** @param {Scope | undefined} parent @param {AbortSignal} signal */
+  constructor(parent, signal) {
+    super(parent, signal);
+    this.#parent = parent;
+  }
+
+  check() {
+    this.#parent?.check(); // a stop doesn't reach the children at once
+    super.check();
+  }
+
+  abort() {
+    this.stop();
   }
 }
 

@@ -1,6 +1,6 @@
 // Limits on what runs at once.
 import { now } from "./clock.js";
-import { ours, temporary, unreachable } from "./errors.js";
+import { closed, ours, temporary, unreachable } from "./errors.js";
 
 export class Semaphore {
   /** @type {((value?: unknown) => void)[]} */
@@ -31,21 +31,31 @@ export class Turns {
   /**
    * The wait for a turn counts towards the timeout only while no call is answered.
    * @param {number} timeout @param {(end: number) => Promise<any>} call
+   * @param {import("./scope.js").Scope} [scope] ends the wait for a turn
    */
-  run(timeout, call) {
+  run(timeout, call, scope) {
     const began = now();
-    return this.#calls.run(async () => {
-      const end = Math.max(began, this.#progress) + timeout;
-      if (now() >= end) throw unreachable("not sent, because earlier calls got no response");
+    return new Promise((resolve, reject) => {
+      const leave = () => reject(closed());
+      scope?.check();
+      scope?.onCancel.add(leave);
 
-      try {
-        const result = await call(end);
-        this.#progress = now();
-        return result;
-      } catch (error) {
-        if (!temporary.has(ours(error))) this.#progress = now();
-        throw error;
-      }
+      const turn = async () => {
+        scope?.onCancel.delete(leave);
+        scope?.check();
+        const end = Math.max(began, this.#progress) + timeout;
+        if (now() >= end) throw unreachable("not sent, because earlier calls got no response");
+
+        try {
+          const result = await call(end);
+          this.#progress = now();
+          return result;
+        } catch (error) {
+          if (!temporary.has(ours(error)) && !scope?.cancelled) this.#progress = now();
+          throw error;
+        }
+      };
+      this.#calls.run(turn).then(resolve, reject);
     });
   }
 }

@@ -73,11 +73,11 @@ async function* events(transport, scope, what, target, response) {
 
 /**
  * @param {Transport} transport @param {string} target @param {Json} first the first response
- * @param {(values: Json) => unknown} onChange
+ * @param {(values: Json) => unknown} onChange @param {AbortSignal} [signal]
  */
-export function liveConfig(transport, target, first, onChange) {
+export function liveConfig(transport, target, first, onChange, signal) {
   const what = `configuration ${first.app}`;
-  const scope = new Scope(transport.root);
+  const scope = new Scope(transport.root, signal);
   const backoff = new Backoff(scope, transport.settings.warn, what);
   const error = /** @type {CoordError | null} */ (null);
   const config = { values: Object.freeze(first.values), error, close: () => scope.close() };
@@ -119,6 +119,6 @@ export function liveConfig(transport, target, first, onChange) {
     }
   }
 
-  void follow(first.next);
+  void follow(first.next).then(config.close); // a signal only cancels the scope
   return config;
 }
