@@ -50,6 +50,39 @@ func libraryGuideNodes(s *stage) {
 	}
 }
 
+func libraryGuideSubtree(s *stage) {
+	s.allow("/app")
+	s.settle()
+	s.awaitSuccess(s.runGuide("subtree", "/app/db/port 5432"))
+}
+
+func libraryGuideMany(s *stage) {
+	s.allow("/queues/photos")
+	s.settle()
+	s.awaitSuccess(s.runGuide("many", "pushed 1000"))
+
+	if got := s.operate("GET", "/v1/queues/photos", "")["length"]; got != 1000.0 {
+		s.t.Errorf("the queue has %v items; want 1000", got)
+	}
+}
+
+func libraryGuideUnique(s *stage) {
+	for _, path := range []string{"/dirty", "/queues/builds", "/locks/build-home"} {
+		s.allow(path)
+	}
+	s.settle()
+
+	worker := s.runGuide("unique", "building home")
+	s.awaitList("/v1/queues/builds/items", "items", 0)
+	worker.Process.Signal(syscall.SIGINT)
+	worker.Wait()
+
+	output := worker.Stdout.(*liveLog).String()
+	if n := strings.Count(output, "building home"); n != 1 {
+		s.t.Errorf("three requests have caused %d builds; want 1", n)
+	}
+}
+
 // runGuide starts a program of the language's guide, and waits for its output.
 func (s *stage) runGuide(name, want string, env ...string) *exec.Cmd {
 	name += filepath.Ext(s.language.example)

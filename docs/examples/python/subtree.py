@@ -1,0 +1,10 @@
+import coordkv
+
+with coordkv.Client() as client:
+    client.set("/app/db/port", "5432", parents=True)
+
+    page = {"next": ""}
+    while "next" in page:
+        [page] = client.txn([{"op": "subtree", "path": "/app", "after": page["next"]}])
+        for node in page["nodes"]:
+            print(node["path"], node["data"].decode())
