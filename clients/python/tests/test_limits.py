@@ -9,7 +9,6 @@ from coordkv._errors import unreachable
 from coordkv._lease import Lease
 from coordkv._scope import Scope
 from coordkv._transport import Request
-from coordkv._transport import Request
 
 from .fake import FakeCluster
 
