@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from http.client import HTTPResponse
+from http.client import HTTPResponse, IncompleteRead
 
 from ._values import Json
 
@@ -14,9 +14,12 @@ EVENTS = "application/x-ndjson"
 def read_last_line(response: HTTPResponse) -> bytes:
     """Keeps no other line, because a wait may last for years. `readline` would hide a cut."""
     line = b""
-    while more := response.read(1024):
-        line += more
-        line = line[line.rfind(b"\n", 0, -1) + 1 :]
+    try:
+        while more := response.read(1024):
+            line += more
+            line = line[line.rfind(b"\n", 0, -1) + 1 :]
+    except IncompleteRead:
+        raise ConnectionError("the connection has ended during the wait") from None
     return line
 
 
