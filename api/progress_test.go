@@ -47,7 +47,7 @@ func TestProgress(t *testing.T) {
 	}
 }
 
-// TestProgressOnlyIfPreferred: a program that isn't prepared for a stream would take 200 for a grant.
+// TestProgressOnlyIfPreferred: a program that expects no stream would take 200 for a grant.
 func TestProgressOnlyIfPreferred(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, quickSigns)
@@ -89,7 +89,8 @@ func TestProgressFails(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newClosed(t, quickSigns)
-			f.administer(&op.SetLevel{Level: stateversion.Newest}, &op.SetRule{Path: "/locks", ACL: only("shop")})
+			f.administer(&op.SetLevel{Level: stateversion.Newest})
+			f.administer(&op.SetRule{Path: "/locks", ACL: only("shop")})
 			f.must("POST", "/v1/locks/x?ttl=10m", "", as("shop"))
 			waiter := f.follow(t, "/v1/locks/x"+c.query+"\n"+preferProgress+"\n"+as("shop"))
 			waiter.alive()

@@ -90,7 +90,9 @@ func operationOf(i *Info, schemas object) object {
 	}
 	if i.Event != "" {
 		if responses["200"] == nil {
-			responses["200"] = object{"description": "With `hold` or `Prefer: coord-progress`, the events. This status is no grant."}
+			responses["200"] = object{
+				"description": "With `hold` or `Prefer: coord-progress`, the events. This is no grant.",
+			}
 		}
 		mentionFormats(responses["200"].(object), jsonLines)
 	}

@@ -8,7 +8,9 @@ import (
 	"sync/atomic"
 )
 
-func isStream(r *http.Response) bool { return r.Header.Get("Content-Type") == "application/x-ndjson" }
+func isStream(r *http.Response) bool {
+	return r.Header.Get("Content-Type") == "application/x-ndjson"
+}
 
 // libraryLongWait shows that a grant and an error arrive after signs of progress. A short ttl makes
 // those frequent.

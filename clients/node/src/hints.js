@@ -3,7 +3,8 @@ import { unescape } from "node:querystring";
 
 const SLASH = 'Use a name without a slash, such as "billing-eu" instead of "billing/eu".';
 const PARENT = "Create the parent first, or give set or create the option { parents: true }.";
-const IN_TXN = "If the operation creates a node, create its parent first, or add parents: true to it.";
+const IN_TXN =
+  "If the operation creates a node, create its parent first, or add parents: true to it.";
 
 /**
  * @param {import("./transport.js").Request} request @param {import("./values.js").Json} problem
