@@ -20,11 +20,12 @@ type guess struct {
 const anyArgument = "*"
 
 const (
-	top     = "coord" // as guess.in
-	locking = "lock, locks acquire"
-	writing = "set, create"
-	holding = "lock, elect, barrier, once, queues pop, groups join"
-	waiting = "lock, locks acquire, elect, barrier, queues pop, barriers wait, latches wait"
+	top           = "coord" // for a flag: before the command
+	locking       = "lock, locks acquire"
+	writing       = "set, create"
+	holding       = "lock, elect, barrier, once, queues pop, groups join"
+	readThenWrite = "read the node with coord get --stat, and then give --if-version to set or rm"
+	waiting       = "lock, locks acquire, elect, barrier, queues pop, barriers wait, latches wait"
 )
 
 // guesses has the more special of two matching rows first.
@@ -44,8 +45,14 @@ var guesses = []guess{
 	{top, "mset, multi, exec, transaction", "txn -f FILE", "its help has an example"},
 	{top, "cas", "set /PATH VALUE --if-version N", ""},
 	{top, "mk, mkdir, touch, add, setnx", "create /PATH VALUE", ""},
-	{top, "setex, psetex", "set /PATH VALUE --ttl 60s", ""},
-	{top, "expire, pexpire, expireat, persist", "set /PATH VALUE --ttl 60s", "only a new node can get a TTL, so remove the old one first"},
+	{top, "setex, psetex", "set /PATH VALUE --ttl DURATION", ""},
+	{top, "expire, pexpire, expireat", "set /PATH VALUE --ttl DURATION", "only a new node can get a TTL, so remove the old one first"},
+	{top, "persist", "", "a node keeps its TTL, so remove it, and set it again without --ttl"},
+	{top, "append, getset, getdel, getex, setrange", "", readThenWrite},
+	{top, "sadd, zadd", "create /SET/MEMBER --parents", "a set is a node with children"},
+	{top, "smembers, sismember, scard, srem, zrange, zrem, hlen", "", "a set or hash is a node with children: use coord ls, stat or rm"},
+	{top, "eval, evalsha, script", "", "there are no scripts; coord txn checks and writes several nodes at once"},
+	{top, "dbsize", "", "coord ls / -R lists all nodes; count its lines"},
 	{top, "ttl, pttl", "stat /PATH", "a node expires at its mtime plus its ttl"},
 	{top, "exists, type, strlen, describe", "stat /PATH", ""},
 	{top, "cp, copy, mv, rename, make-mirror", "", "to copy a subtree: coord export FROM | coord import TO -"},
@@ -57,7 +64,7 @@ var guesses = []guess{
 
 	// Commands for recipes.
 	{top, "incr, incrby, increment", "counters add NAME N", ""},
-	{top, "decr, decrby, decrement", "counters add NAME -- -1", ""},
+	{top, "decr, decrby, decrement", "counters add NAME -- -N", ""},
 	{top, "lpush, rpush, xadd, push, enqueue", "queues push NAME ITEM", ""},
 	{top, "lpop, rpop, blpop, brpop, xread, xreadgroup, pop, dequeue", "queues pop NAME", ""},
 	{top, "llen, lrange, xlen", "queues show NAME", ""},
@@ -66,7 +73,8 @@ var guesses = []guess{
 	{top, "semaphore", "lock NAME --limit N -- CMD", ""},
 	{top, "jobs, cron", "once", ""},
 	{top, "register", "services register NAME --port PORT", ""},
-	{top, "catalog nodes, peers, operator raft, operator", "members", ""},
+	{top, "peers, operator", "members ls", "coord members lead NAME transfers the leadership"},
+	{top, "maint", "", "stop the coord services register of the instance; --drain gives its clients time"},
 	{top, "catalog, resolve", "services ls", "coord services show NAME lists the instances of one"},
 	{top + ", services", "deregister", "", "an instance is removed when its coord services register ends"},
 	{"locks", "unlock, rm, delete, del", "release NAME", "coord locks break takes a lock from another holder"},
@@ -74,11 +82,11 @@ var guesses = []guess{
 	{"queues", "get, take, receive, consume, dequeue", "pop NAME", ""},
 	{"queues", "purge, clear", "rm NAME", ""},
 	{"counters", "incr, inc, increment", "add NAME N", ""},
-	{"counters", "decr, dec, decrement", "add NAME -- -1", ""},
+	{"counters", "decr, dec, decrement", "add NAME -- -N", ""},
 	{"leases, sessions", "renew, refresh, keep-alive", "keepalive ID", "it renews once, or with --hold for ever, and needs COORD_SESSION_SECRET"},
 	{"leases, sessions", "timetolive, ttl", "show ID", ""},
-	{"leases", "create, new, open", "grant --ttl 60s", ""},
-	{"sessions", "create, new, grant", "open --ttl 60s", ""},
+	{"leases", "create, new, open", "grant --ttl DURATION", ""},
+	{"sessions", "create, new, grant", "open --ttl DURATION", ""},
 	{"", "put, write, update, create", "set", ""},
 	{"", "del, unset, destroy", "rm", ""},
 	{"", "read, cat, show", "get", ""},
@@ -87,7 +95,7 @@ var guesses = []guess{
 	{"", "stop, kill, abort", "fail", ""},
 
 	// Commands for operators.
-	{top, "leader, health, cluster, info, endpoint, ping, dbsize", "status", ""},
+	{top, "leader, health, cluster, info, endpoint, ping", "status", ""},
 	{top, "alarm", "doctor", ""},
 	{top, "snapshot restore", "restore FILE", ""},
 	{top, "snapshot status, snapshot inspect", "backup verify FILE", ""},
@@ -97,8 +105,12 @@ var guesses = []guess{
 	{top, "leave, force-leave", "members rm NAME", ""},
 	{top, "compact, compaction, defrag", "", "members free their disk space by themselves"},
 	{top, "user add", "accounts add ACCOUNT", ""},
-	{top, "user, users, token, auth, login", "accounts", ""},
+	{top, "user, users, token, login", "accounts ls", "coord accounts has add, rm and token too"},
+	{top, "auth", "", "the first rule turns access control on: coord accounts add NAME, then coord rules set / NAME=admin"},
 	{top, "role, policy", "rules set /PATH ACCOUNT=read", ""},
+	{top, "reload", "", "restart a member to change its options; coord limits changes the limits of all"},
+	{top, "client, slowlog, latency, memory", "doctor", "coord sessions ls lists the clients"},
+	{top, "connect, intention, peering", "", "there is no service mesh"},
 	{top, "validate", "check-config FILE", ""},
 	{top, "start, run", "dev", ""},
 	{top, "server, agent", "serve", ""},
@@ -109,13 +121,14 @@ var guesses = []guess{
 
 	// Flags of flock, and of the locks of consul and etcdctl.
 	{locking, "-n", "--try", "for Consul's semaphore, use --limit N"},
-	{waiting, "-w, -timeout", "--wait 30s", "--timeout limits only each request"},
+	{locking, "-try", "--wait DURATION", "--try gives up at once"},
+	{waiting, "-w, -timeout", "--wait DURATION", "--timeout limits only each request"},
 	{"", "-n, -nb, -nonblock, -nonblocking, -no-wait", "--try", ""},
 	{locking, "-s", "--shared", ""},
 	{locking, "-x, -exclusive", "", "a lock is exclusive unless you give --shared"},
 	{locking, "-u, -unlock", "", "a lock is released when its program ends, or by coord locks release"},
 	{holding, "-c, -command", "--shell -- 'CMD'", "-c is --context"},
-	{"lock", "-o, -close", "", "it is --output here; the lock belongs to coord, so the program needn't close it"},
+	{"lock", "-o, -close", "", "leave it out, because the program doesn't inherit the lock; -o is --output"},
 	{"elect", anyArgument, "", "a value for others goes into --value TEXT, and a leader runs a program"},
 	{holding, "-child-exit-code, -pass-stdin", "", "the program always gets standard input, and decides the exit code"},
 	{locking, "-name", "--owner NAME", ""},
@@ -126,21 +139,28 @@ var guesses = []guess{
 	{"get", "-keys, -keys-only, -separator, -limit", "", "to list nodes, use coord ls /PATH -R --limit N"},
 	{"get", "-count-only", "", "coord stat /PATH counts the children"},
 	{top, "-scan, -pattern", "", "coord ls / -R lists all nodes; filter them with grep"},
+	{"get", anyArgument, "", "it takes one path, and no range; coord tree /PATH --values reads a subtree"},
 	{"rm", anyArgument, "", "it takes one path; coord txn deletes several at once"},
 	{"get", "-w, -watch", "--output json", "to wait for a change, use coord watch /PATH"},
 	{"get", "-s, -detailed", "--stat", ""},
 	{"get", "-print-value-only", "--raw", ""},
 	{"rm", "-rf, -fr", "--recursive --yes", ""},
-	{"", "-r, -recurse, -prefix", "--recursive", ""},
+	{"", "-r, -recurse", "--recursive", ""},
+	{"", "-prefix", "--recursive", "it covers a node and its subtree; other names that begin alike don't count"},
 	{"", "-rev, -revision", "--at ZXID", ""},
 	{"", "-rev, -revision, -index", "--since ZXID", "it starts after that change, not with it"},
-	{"watch", "-type, -key", "", "write coord watch /PATH, with -R for its subtree, and --exec CMD for a program"},
+	{"watch", "-service, -passingonly", "", "use coord services watch NAME"},
+	{"watch", "-type, -key", "", "for keys, write coord watch /PATH, with -R for a subtree, and --exec CMD for a program"},
 	{"", "-n, -count, -max-count", "--limit N", ""},
 	{"set", "-nx, nx, -if-not-exists", "", "coord create writes only if the node doesn't exist"},
 	{"set", "-xx, xx", "--if-version N", "it writes only if the node exists with that version"},
-	{writing, "-ex, -px, ex, px, -expire", "--ttl 60s", ""},
+	{writing, "-ex, -px, ex, px, -expire", "--ttl DURATION", ""},
 	{writing, "-lease", "", "use coord create /PATH VALUE --ephemeral --session ID, with COORD_SESSION_SECRET set"},
-	{writing, "-acquire, -release", "", "use coord locks acquire NAME, or coord elect NAME -- CMD"},
+	{writing, "-acquire", "", "use coord locks acquire NAME, or coord elect NAME -- CMD"},
+	{writing, "-release", "", "use coord locks release NAME"},
+	{"set", "get", "", readThenWrite},
+	{"set", "keepttl, -ignore-lease", "", "leave it out, because a node keeps its TTL and its lease"},
+	{writing + ", queues push", anyArgument, "", "it takes one value; put quotes around one with spaces"},
 	{writing, "-prev-kv", "", "coord history /PATH shows old values, if the members keep a journal"},
 	{writing, "-base64", "", "decode the value with base64 -d, and pipe it into coord set /PATH -"},
 	{writing + ", queues push", "-f, -file, -x", "", `"-" reads the value from standard input: add - < FILE`},
@@ -148,7 +168,7 @@ var guesses = []guess{
 	{"", "-version", "--if-version N", ""},
 	{"import, restore", "-f, -file", "", "the file is an argument"},
 	{"", "-f, -force", "--yes", ""},
-	{"leases grant, sessions open", anyArgument, "--ttl 60s", ""},
+	{"leases grant, sessions open", anyArgument, "--ttl DURATION", ""},
 	{"services register", "-name", "", "the name is an argument: coord services register NAME --port PORT"},
 	{"services register", anyArgument, "", "put -- before a program; an address goes into --address HOST --port PORT"},
 	{"quotas set", "-max-bytes, -bytes", "--hard-bytes SIZE", ""},
@@ -161,9 +181,11 @@ var guesses = []guess{
 	{"", "-raw", "--output raw", ""},
 	{"", "-stale", "--consistency eventual", ""},
 	{"", "-consistent", "--consistency linearizable", "that is the default"},
-	{"", "-http-addr, -h, -host, -port, -p, -u, -url, -addr, -address, -server", "--endpoints HOST:PORT", ""},
-	{"", "-token, -a, -pass, -password", "--token-file FILE", "or set COORD_TOKEN; others can see a command line"},
-	{"", "-command-timeout, -dial-timeout", "--timeout 10s", ""},
+	{top, "-h, -p, -u", "--endpoints HOST:PORT", ""},
+	{top, "-a", "--token-file FILE", "or set COORD_TOKEN"},
+	{"", "-http-addr, -host, -port, -url, -addr, -address, -server", "--endpoints HOST:PORT", ""},
+	{"", "-token, -pass, -password", "--token-file FILE", "or set COORD_TOKEN; others can see a command line"},
+	{"", "-command-timeout, -dial-timeout", "--timeout DURATION", ""},
 	{"", "-ca-file, -ca", "--cacert FILE", ""},
 	{"", "-client-cert", "--cert FILE", ""},
 	{"", "-key, -client-key", "--cert-key FILE", ""},

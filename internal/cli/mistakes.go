@@ -68,7 +68,7 @@ func lookup(c *cobra.Command, typed string) *pflag.Flag {
 	return nil
 }
 
-// explain improves the usage error with which the command c has failed.
+// explain improves the error with which the command c has failed.
 func (l line) explain(c *cobra.Command, e *command.Error) {
 	if unknown, ok := errors.AsType[*command.UnknownCommand](e.Err); ok {
 		l.explainCommand(unknown, e)
@@ -100,6 +100,8 @@ func (l line) explain(c *cobra.Command, e *command.Error) {
 		hints = l.flagHints(l.named, "")
 	case strings.HasPrefix(e.Why, "usage: ") && !l.dashes && c.ValidateArgs(l.args) != nil:
 		hints = append(l.flagHints(c, ""), argumentHint(c, l.args)...)
+	case e.Code == command.ExitNotFound && len(l.args) > 0 && strings.Contains(l.args[0], "*"):
+		hints = []string{e.Why, "there are no patterns, so * is part of the name"}
 	}
 
 	if len(hints) == 0 {
@@ -197,6 +199,10 @@ func (l line) flagHints(c *cobra.Command, failed string) (hints []string) {
 
 // pointer returns what to type instead of a flag, or "".
 func (l line) pointer(c *cobra.Command, typed string) string {
+	if g, _ := findGuess(c.Root(), typed); g.in == top && slices.Contains(l.early, typed) {
+		return g.advice("")
+	}
+
 	g, found := findGuess(c, typed)
 	name := strings.TrimLeft(typed, "-")
 	switch known := lookup(c, typed) != nil; {
