@@ -61,7 +61,7 @@ var sharedParameters = object{
 	"unlessTag": header("If-None-Match", text,
 		"for a read, ETags that the client has: the response is 304 if one of them is current. For a write, `*`: only create"),
 	"preferWait": header("Prefer", text, "`wait=30`: the wait in seconds (RFC 7240). "+
-		"`coord-progress`: signs of progress while waiting for a lock, a term or a double barrier"),
+		"`coord-progress`: signs of progress while waiting for a lock or a term, or to enter a double barrier"),
 	"lastEventID": header("Last-Event-ID", text, "the id of the last message that the client has received"),
 	"subprotocols": header("Sec-WebSocket-Protocol", text, "the client's subprotocols. A browser, which can't set Authorization, "+
 		"adds `coord.bearer.` followed by a token, or by `user:password` as base64url without padding"),

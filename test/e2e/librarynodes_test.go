@@ -96,6 +96,7 @@ func libraryHints(s *stage) {
 	expect(c.try("set", path, "x", named{"if_match": "1.0"}), "no_node", option, false)
 	expect(c.try("txn", []dict{{"op": "create", "path": path}}), "no_node", field, true)
 	c.do("txn", []dict{{"op": "create", "path": path, "parents": true}})
+	expect(c.try("create", path, "x"), "node_exists", "Use set", true)
 
 	for _, r := range []reply{
 		c.try("lock", "a/b", aBlock), c.try("elect", "a/b", aBlock), c.try("work", "a/b", aBlock),

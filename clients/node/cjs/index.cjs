@@ -549,9 +549,11 @@ var Backoff = class {
 var import_node_querystring = require("node:querystring");
 var SLASH = 'Use a name without a slash, such as "billing-eu" instead of "billing/eu".';
 var PARENT = "Create the parent first, or give set or create the option { parents: true }.";
+var EXISTS = "Use set to replace the data of a node that exists.";
 var IN_TXN = "If the operation creates a node, create its parent first, or add parents: true to it.";
 function hintFor({ method, target }, { code, detail, path, hint }) {
   if (code === "bad_path" && detail?.includes("can't contain a slash")) return SLASH;
+  if (code === "node_exists" && hint?.includes("If-None-Match")) return EXISTS;
   if (code !== "no_node") return hint;
   if (target === "/v1/txn") return IN_TXN;
   const node2 = /^\/v1\/nodes(\/[^?]*)/.exec(target);

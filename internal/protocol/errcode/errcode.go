@@ -63,8 +63,8 @@ func For(e *op.Error) Info {
 		i.Go = "Try again after consumers have acknowledged items, or raise the queue's Limits with Configure."
 	}
 	if e.Code == op.NodeExists && strings.HasPrefix(e.Detail, e.Path+OtherKind) {
-		i.HTTP = "A node keeps its kind and time to live: to change them, delete it and create it again in one transaction. " +
-			"PUT with ?acl changes its access control list."
+		i.HTTP = "A node keeps its kind and time to live: to change them, delete it and create it again in one transaction, " +
+			"with kind and ttl. PUT with ?acl changes its access control list."
 		i.Command = "a node keeps its kind and time to live; to change them, delete it first. See what it has: coord stat {path}"
 	}
 	return i

@@ -140,7 +140,7 @@ func (g *guide) token(p *process, last uint64) uint64 {
 // awaitNodes waits until a lock has n holders and waiters.
 func (g *guide) awaitNodes(path string, n int) {
 	g.t.Helper()
-	g.until(fmt.Sprintf(`test "$(coord ls %s | grep -c lock-)" = %d`, path, n))
+	g.until(fmt.Sprintf(`test "$(coord ls %s | grep -c __WRIT__)" = %d`, path, n))
 }
 
 // fenced checks the status of a write with a token of the lock shop-report.
