@@ -1902,7 +1902,7 @@ var Settings = class {
   #outerToken = false;
   #tlsProblem = "";
   // the last one that was logged
-  /** @param {import("./index.js").ClientOptions} options */
+  /** @param {Options} options */
   constructor(options) {
     allow(options, "endpoints", "token", "tls", "timeoutMs", "sessionTtlMs", "graceMs", "onWarning");
     const { timeoutMs = 1e4, sessionTtlMs = 15e3, graceMs = 3e3 } = options;
@@ -2331,7 +2331,7 @@ var Client = class {
   /** Workers and registrations, which bring in new work, and so end first. @type {Set<Holder>} */
   #intake = /* @__PURE__ */ new Set();
   #closing = false;
-  /** @param {ClientOptions | URL} options @param {unknown} [misplaced] */
+  /** @param {Options | URL} options @param {unknown} [misplaced] */
   constructor(options = {}, misplaced = void 0) {
     if (options instanceof URL) options = { endpoints: options };
     tolerate("the second argument of Client", misplaced);
@@ -2550,9 +2550,13 @@ var Client = class {
     else if (WAITS_BY_DEFAULT.test(`${request.method} ${request.target}`)) request.wait = 3e4;
     return this.#send(request, options);
   }
-  /** @param {string} target @param {AbortSignal} [signal] @param {string} [missing] */
+  /**
+   * Reads go through `request`, because programs wrap it for tracing, headers or tests.
+   * @param {string} target @param {AbortSignal} [signal] @param {string} [missing]
+   */
   #read(target, signal, missing) {
-    return this.#send({ method: "GET", target }, { signal }, missing);
+    const reading = signal ? this.request("GET", target, { signal }) : this.request("GET", target);
+    return missing ? reading.catch(ignoring(missing)) : reading;
   }
   /**
    * A guard that is present but undefined usually comes from a variable that was never set.

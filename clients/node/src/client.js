@@ -15,7 +15,8 @@ import { onlySignal, toBuffer, toJson, tolerate, url } from "./values.js";
 import { liveConfig, watch } from "./watch.js";
 import { DATA_ROUTE, Writer } from "./writer.js";
 
-/** @import { Client as Api, ClientOptions, Grant } from "./index.js" */
+/** @import { Client as Api, Grant } from "./index.js" */
+/** @import { Options } from "./settings.js" */
 /** @import { Request } from "./transport.js" */
 /** @import { Json } from "./values.js" */
 
@@ -36,7 +37,7 @@ export class Client {
   #intake = new Set();
   #closing = false;
 
-  /** @param {ClientOptions | URL} options @param {unknown} [misplaced] */
+  /** @param {Options | URL} options @param {unknown} [misplaced] */
   constructor(options = {}, misplaced = undefined) {
     if (options instanceof URL) options = { endpoints: options };
     tolerate("the second argument of Client", misplaced);
@@ -280,9 +281,13 @@ export class Client {
     return this.#send(request, options);
   }
 
-  /** @param {string} target @param {AbortSignal} [signal] @param {string} [missing] */
+  /**
+   * Reads go through `request`, because programs wrap it for tracing, headers or tests.
+   * @param {string} target @param {AbortSignal} [signal] @param {string} [missing]
+   */
   #read(target, signal, missing) {
-    return this.#send({ method: "GET", target }, { signal }, missing);
+    const reading = signal ? this.request("GET", target, { signal }) : this.request("GET", target);
+    return missing ? reading.catch(ignoring(missing)) : reading;
   }
 
   /**

@@ -3,7 +3,8 @@ import type { SecureContextOptions } from "node:tls";
 
 /** A client of coord. It connects when it is first used. `coord manual node` shows its guide. */
 export class Client {
-  constructor(options?: ClientOptions | URL);
+  constructor(options: UrlOptions | URL);
+  constructor(options?: ClientOptions);
 
   /**
    * Ends registrations and workers, and waits for the jobs that have a `drainMs`. Then it signals
@@ -147,8 +148,7 @@ export class Client {
 
 /** Endpoints, token and TLS default to the variables of the command. */
 export interface ClientOptions {
-  /** The default port is 7070. A URL drops the ports 80 and 443, so give those in a string. */
-  endpoints?: string | URL | (string | URL)[];
+  endpoints?: string | string[];
   token?: string;
   tls?: SecureContextOptions;
   /** The limit for a call with all its retries; 10,000 by default. */
@@ -234,6 +234,11 @@ export class OutcomeUnknownError extends CoordError {}
  * function has thrown another error after the signal, that error is the `cause`.
  */
 export class GrantLostError extends CoordError {}
+
+type UrlOptions = Omit<ClientOptions, "endpoints"> & {
+  /** The default port is 7070. A URL drops the ports 80 and 443, so give those in a string. */
+  endpoints?: string | URL | (string | URL)[];
+};
 
 /** `get`, `children` and `leader` ignore a number in its place, so that `map` can call them. */
 type Abortable = {

@@ -16,13 +16,18 @@ const TOKEN_GRACE = 10_000; // for which calls wait for a refused token to be re
 const IDENTITY_VARIABLES = ["TOKEN", "TOKEN_FILE", "USER", "TLS_DIR", "CERT", "CERT_KEY"];
 const TRUST_VARIABLES = ["TLS_DIR", "CACERT"];
 
+/**
+ * @typedef {Omit<import("./index.js").ClientOptions, "endpoints">
+ *   & { endpoints?: string | URL | (string | URL)[] }} Options
+ */
+
 /** Files are read again when they are replaced, because a client outlives its credentials. */
 export class Settings {
   #tokenDue = 0; // 0 until a token is accepted, and infinite while it is
   #outerToken = false;
   #tlsProblem = ""; // the last one that was logged
 
-  /** @param {import("./index.js").ClientOptions} options */
+  /** @param {Options} options */
   constructor(options) {
     allow(options, "endpoints", "token", "tls", "timeoutMs", "sessionTtlMs", "graceMs", "onWarning");
     const { timeoutMs = 10_000, sessionTtlMs = 15_000, graceMs = 3000 } = options;

@@ -116,6 +116,18 @@ test("the signal ends a registration and a configuration", async () => {
   equal(timers.size, 0);
 });
 
+test("reads go through request, which a program may wrap", async (t) => {
+  const { client, sent } = fake(nothing);
+  const { mock } = t.mock.method(client, "request", async () => {
+    return { stat: {}, children: [], instances: [] };
+  });
+  await client.get("/a");
+  await client.children("/a");
+  await client.leader("a");
+  await client.instances("a");
+  deepEqual([mock.callCount(), sent.length], [4, 0]);
+});
+
 test("a URL is an endpoint", async () => {
   const url = new URL("http://one:7071/coord/");
   const { client, sent } = fake(nothing, { endpoints: url });
