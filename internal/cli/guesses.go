@@ -16,8 +16,8 @@ type guess struct {
 	note  string
 }
 
-// anyArgument stands for an argument that a command doesn't take.
-const anyArgument = "*"
+// These stand for an argument that a command doesn't take, and for a name without a program.
+const anyArgument, noProgram = "*", "(no program)"
 
 const (
 	top           = "coord" // for a flag: before the command
@@ -25,6 +25,7 @@ const (
 	writing       = "set, create"
 	holding       = "lock, elect, barrier, once, queues pop, groups join"
 	readThenWrite = "read the node with coord get --stat, and then give --if-version to set or rm"
+	accessControl = "coord accounts (ls, add, rm, token) manages users and tokens; there are no roles, but coord rules (ls, set, rm) grants each account its permissions"
 	waiting       = "lock, locks acquire, elect, barrier, queues pop, barriers wait, latches wait"
 )
 
@@ -46,24 +47,26 @@ var guesses = []guess{
 	{top, "cas", "set /PATH VALUE --if-version N", ""},
 	{top, "mk, mkdir, touch, add, setnx", "create /PATH VALUE", ""},
 	{top, "setex, psetex", "set /PATH VALUE --ttl DURATION", ""},
-	{top, "expire, pexpire, expireat", "set /PATH VALUE --ttl DURATION", "only a new node can get a TTL, so remove the old one first"},
+	{top, "expire, pexpire, expireat, pexpireat, getex", "set /PATH VALUE --ttl DURATION", "only a new node can get a TTL, so remove the old one first"},
 	{top, "persist", "", "a node keeps its TTL, so remove it, and set it again without --ttl"},
-	{top, "append, getset, getdel, getex, setrange", "", readThenWrite},
-	{top, "sadd, zadd", "create /SET/MEMBER --parents", "a set is a node with children"},
-	{top, "smembers, sismember, scard, srem, zrange, zrem, hlen", "", "a set or hash is a node with children: use coord ls, stat or rm"},
+	{top, "append, getset, getdel, setrange", "", readThenWrite},
+	{top, "sadd", "create /SET/MEMBER --parents", "a set is a node with children"},
+	{top, "zadd, zrange, zrem, zscore, zincrby, zrank, zcard, zpopmin", "", "there are no sorted sets; coord queues push has --priority and --delay"},
+	{top, "smembers, sismember, scard, srem, spop, hlen, hexists", "", "a set or hash is a node with children: use coord ls, stat or rm"},
 	{top, "eval, evalsha, script", "", "there are no scripts; coord txn checks and writes several nodes at once"},
 	{top, "dbsize", "", "coord ls / -R lists all nodes; count its lines"},
 	{top, "ttl, pttl", "stat /PATH", "a node expires at its mtime plus its ttl"},
 	{top, "exists, type, strlen, describe", "stat /PATH", ""},
 	{top, "cp, copy, mv, rename, make-mirror", "", "to copy a subtree: coord export FROM | coord import TO -"},
-	{top, "subscribe, psubscribe, monitor, tail, addwatch", "watch /PATH", ""},
+	{top, "subscribe, psubscribe, tail, addwatch", "watch /PATH", "there are no patterns; -R includes a subtree"},
+	{top, "monitor", "", "coord watch / -R prints all changes; a member writes its log to its standard error"},
 	{top, "publish, event", "set /PATH VALUE", "subscribers run coord watch /PATH"},
 	{top, "getacl", "acls show /PATH", ""},
 	{top, "setacl", "acls set /PATH ENTRY", ""},
 	{top, "setquota, listquota, delquota", "quotas", ""},
 
 	// Commands for recipes.
-	{top, "incr, incrby, increment", "counters add NAME N", ""},
+	{top, "incr, incrby, incrbyfloat, hincrby, increment", "counters add NAME N", "N is a whole number"},
 	{top, "decr, decrby, decrement", "counters add NAME -- -N", ""},
 	{top, "lpush, rpush, xadd, push, enqueue", "queues push NAME ITEM", ""},
 	{top, "lpop, rpop, blpop, brpop, xread, xreadgroup, pop, dequeue", "queues pop NAME", ""},
@@ -73,8 +76,10 @@ var guesses = []guess{
 	{top, "semaphore", "lock NAME --limit N -- CMD", ""},
 	{top, "jobs, cron", "once", ""},
 	{top, "register", "services register NAME --port PORT", ""},
-	{top, "peers, operator", "members ls", "coord members lead NAME transfers the leadership"},
+	{top, "peers, operator, autopilot", "", "coord members (ls, add, rm, lead) manages the servers, and coord status shows their health; there is no autopilot"},
 	{top, "maint", "", "stop the coord services register of the instance; --drain gives its clients time"},
+	{top, "catalog datacenters", "", "there are no datacenters; coord contexts ls lists your clusters"},
+	{top, "catalog nodes", "services show NAME", "there are no agents; coord members ls lists the servers"},
 	{top, "catalog, resolve", "services ls", "coord services show NAME lists the instances of one"},
 	{top + ", services", "deregister", "", "an instance is removed when its coord services register ends"},
 	{"locks", "unlock, rm, delete, del", "release NAME", "coord locks break takes a lock from another holder"},
@@ -95,6 +100,8 @@ var guesses = []guess{
 	{"", "stop, kill, abort", "fail", ""},
 
 	// Commands for operators.
+	{top, "endpoint hashkv", "", "members compare their data by themselves, and coord doctor reports a difference"},
+	{"check", anyArgument, "", "it checks the health; coord bench measures the speed"},
 	{top, "leader, health, cluster, info, endpoint, ping", "status", ""},
 	{top, "alarm", "doctor", ""},
 	{top, "snapshot restore", "restore FILE", ""},
@@ -105,9 +112,10 @@ var guesses = []guess{
 	{top, "leave, force-leave", "members rm NAME", ""},
 	{top, "compact, compaction, defrag", "", "members free their disk space by themselves"},
 	{top, "user add", "accounts add ACCOUNT", ""},
-	{top, "user, users, token, login", "accounts ls", "coord accounts has add, rm and token too"},
+	{top, "user passwd, passwd", "accounts token add ACCOUNT", "accounts have tokens instead of passwords"},
+	{top, "user delete", "accounts rm ACCOUNT", ""},
+	{top, "user, users, token, login, role, policy", "", accessControl},
 	{top, "auth", "", "the first rule turns access control on: coord accounts add NAME, then coord rules set / NAME=admin"},
-	{top, "role, policy", "rules set /PATH ACCOUNT=read", ""},
 	{top, "reload", "", "restart a member to change its options; coord limits changes the limits of all"},
 	{top, "client, slowlog, latency, memory", "doctor", "coord sessions ls lists the clients"},
 	{top, "connect, intention, peering", "", "there is no service mesh"},
@@ -117,7 +125,7 @@ var guesses = []guess{
 	{top, "select", "contexts use NAME", "applications share a cluster by using different subtrees"},
 	{"backup", "save, create", "", "coord backup FILE saves a backup"},
 	{"backup", "restore", "", "use coord restore FILE"},
-	{"acls", "bootstrap, token, policy, role", "", "coord accounts add ACCOUNT creates a token; coord rules set /PATH ACCOUNT=read permits"},
+	{"acls", "bootstrap, token, policy, role", "", accessControl},
 
 	// Flags of flock, and of the locks of consul and etcdctl.
 	{locking, "-n", "--try", "for Consul's semaphore, use --limit N"},
@@ -129,42 +137,43 @@ var guesses = []guess{
 	{locking, "-u, -unlock", "", "a lock is released when its program ends, or by coord locks release"},
 	{holding, "-c, -command", "--shell -- 'CMD'", "-c is --context"},
 	{"lock", "-o, -close", "", "leave it out, because the program doesn't inherit the lock; -o is --output"},
+	{"lock", noProgram, "", "to hold a lock across several commands, use coord locks acquire NAME and coord locks release NAME"},
 	{"elect", anyArgument, "", "a value for others goes into --value TEXT, and a leader runs a program"},
 	{holding, "-child-exit-code, -pass-stdin", "", "the program always gets standard input, and decides the exit code"},
 	{locking, "-name", "--owner NAME", ""},
 	{"elect", "-l, -listen", "", "to observe an election, use coord elections watch NAME"},
 
 	// Flags and arguments for data.
-	{"get", "-prefix, -recurse, -recursive, -r, -from-key", "", "for a subtree, use coord tree /PATH --values"},
-	{"get", "-keys, -keys-only, -separator, -limit", "", "to list nodes, use coord ls /PATH -R --limit N"},
+	{"get", "-prefix, -recurse, -recursive, -r, -from-key", "", "for a subtree, use coord tree /PATH --values, or coord ls /PATH -R --long for the stats"},
+	{"get", "-keys, -keys-only, -separator, -limit", "", "to list nodes, use coord ls /PATH, which has -R and --limit"},
 	{"get", "-count-only", "", "coord stat /PATH counts the children"},
 	{top, "-scan, -pattern", "", "coord ls / -R lists all nodes; filter them with grep"},
 	{"get", anyArgument, "", "it takes one path, and no range; coord tree /PATH --values reads a subtree"},
 	{"rm", anyArgument, "", "it takes one path; coord txn deletes several at once"},
 	{"get", "-w, -watch", "--output json", "to wait for a change, use coord watch /PATH"},
-	{"get", "-s, -detailed", "--stat", ""},
-	{"get", "-print-value-only", "--raw", ""},
+	{"get", "-s, -detailed", "--stat", "for one node"},
+	{"get", "-print-value-only", "--raw", "for one node"},
 	{"rm", "-rf, -fr", "--recursive --yes", ""},
 	{"", "-r, -recurse", "--recursive", ""},
 	{"", "-prefix", "--recursive", "it covers a node and its subtree; other names that begin alike don't count"},
 	{"", "-rev, -revision", "--at ZXID", ""},
 	{"", "-rev, -revision, -index", "--since ZXID", "it starts after that change, not with it"},
 	{"watch", "-service, -passingonly", "", "use coord services watch NAME"},
-	{"watch", "-type, -key", "", "for keys, write coord watch /PATH, with -R for a subtree, and --exec CMD for a program"},
+	{"watch", "-type, -key", "", "write coord watch /PATH for keys, with -R for a subtree and --exec CMD for a program, or coord services watch NAME for one service"},
 	{"", "-n, -count, -max-count", "--limit N", ""},
 	{"set", "-nx, nx, -if-not-exists", "", "coord create writes only if the node doesn't exist"},
 	{"set", "-xx, xx", "--if-version N", "it writes only if the node exists with that version"},
-	{writing, "-ex, -px, ex, px, -expire", "--ttl DURATION", ""},
-	{writing, "-lease", "", "use coord create /PATH VALUE --ephemeral --session ID, with COORD_SESSION_SECRET set"},
+	{writing, "-ex, -px, ex, px, exat, pxat, -expire", "--ttl DURATION", ""},
+	{writing, "-lease", "", "use coord create /PATH VALUE --ephemeral --session ID, with COORD_SESSION_SECRET set; remove an existing node first"},
 	{writing, "-acquire", "", "use coord locks acquire NAME, or coord elect NAME -- CMD"},
 	{writing, "-release", "", "use coord locks release NAME"},
 	{"set", "get", "", readThenWrite},
 	{"set", "keepttl, -ignore-lease", "", "leave it out, because a node keeps its TTL and its lease"},
-	{writing + ", queues push", anyArgument, "", "it takes one value; put quotes around one with spaces"},
+	{writing + ", queues push", anyArgument, "", "it takes only one value, and all else as flags"},
 	{writing, "-prev-kv", "", "coord history /PATH shows old values, if the members keep a journal"},
 	{writing, "-base64", "", "decode the value with base64 -d, and pipe it into coord set /PATH -"},
 	{writing + ", queues push", "-f, -file, -x", "", `"-" reads the value from standard input: add - < FILE`},
-	{"", "-cas, -modify-index", "--if-match ETAG", "coord stat shows the ETag; for the index 0, use coord create"},
+	{"", "-cas, -modify-index", "--if-match ETAG", "coord stat shows the ETag; for the index 0, use coord create; leave out --parents"},
 	{"", "-version", "--if-version N", ""},
 	{"import, restore", "-f, -file", "", "the file is an argument"},
 	{"", "-f, -force", "--yes", ""},

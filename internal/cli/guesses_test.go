@@ -163,6 +163,9 @@ func TestUnreadInput(t *testing.T) {
 		return r
 	}
 
+	inLoop := open("job.json")
+	inLoop.Read(make([]byte, 1))
+
 	type trial struct {
 		line    string
 		in      *os.File
@@ -176,6 +179,7 @@ func TestUnreadInput(t *testing.T) {
 		{"queues push q ''", pipe("job", true), "", "job"},
 		{"queues push q", open(os.DevNull), "", ""},
 		{"create /a", open("job.json"), "the value is empty", "job"},
+		{"queues push q", inLoop, "", "ob"},
 		{"create /b", pipe("", false), "", ""}, // as under ssh
 		{"set /a @job.json", open(os.DevNull), "give - < job.json", ""},
 		{"set /a @everyone", open(os.DevNull), "", ""},
@@ -188,8 +192,7 @@ func TestUnreadInput(t *testing.T) {
 	for _, tc := range trials {
 		var out, errs bytes.Buffer
 		code := Run(t.Context(), words(tc.line), command.Stdio{In: tc.in, Out: &out, Err: &errs})
-		warned := strings.Contains(errs.String(), "WARNING")
-		if code != 0 || warned != (tc.warning != "") || !strings.Contains(errs.String(), tc.warning) {
+		if code != 0 || (errs.Len() > 0) != (tc.warning != "") || !strings.Contains(errs.String(), tc.warning) {
 			t.Errorf("%s < %s: exit %d and %q, want the warning %q", tc.line, tc.in.Name(), code, &errs, tc.warning)
 		}
 

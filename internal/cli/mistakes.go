@@ -46,7 +46,10 @@ func readLine(root *cobra.Command, words []string) line {
 			l.args, arguments = append(l.args, words[i]), arguments+1
 		default:
 			l.flags, arguments = append(l.flags, name), 0
-			if f := cmp.Or(lookup(l.named, name), lookup(root, name)); f != nil && f.NoOptDefVal == "" && !joined {
+			f := cmp.Or(lookup(l.named, name), lookup(root, name))
+			numberFollows := i+1 < len(words) && strings.Trim(words[i+1], "0123456789.") == ""
+			takesValue := (f == nil && numberFollows) || (f != nil && f.NoOptDefVal == "")
+			if takesValue && !joined {
 				i++
 			}
 		}
@@ -56,6 +59,10 @@ func readLine(root *cobra.Command, words []string) line {
 
 // lacksDashes reports whether a program must follow a "--" that isn't there.
 func (l line) lacksDashes() bool { return !l.dashes && strings.Contains(l.named.Use, " -- CMD") }
+
+const noPatterns = "there are no patterns, so * is part of the name"
+
+func (l line) hasPattern() bool { return len(l.args) > 0 && strings.Contains(l.args[0], "*") }
 
 // lookup returns the flag of c that is typed as "--name" or "-n", or nil.
 func lookup(c *cobra.Command, typed string) *pflag.Flag {
@@ -99,9 +106,13 @@ func (l line) explain(c *cobra.Command, e *command.Error) {
 	case isInvalid:
 		hints = l.flagHints(l.named, "")
 	case strings.HasPrefix(e.Why, "usage: ") && !l.dashes && c.ValidateArgs(l.args) != nil:
-		hints = append(l.flagHints(c, ""), argumentHint(c, l.args)...)
-	case e.Code == command.ExitNotFound && len(l.args) > 0 && strings.Contains(l.args[0], "*"):
-		hints = []string{e.Why, "there are no patterns, so * is part of the name"}
+		hints = l.flagHints(c, "")
+		if len(hints) > 0 { // a proposed line would keep these flags
+			e.Next = c.CommandPath() + " --help"
+		}
+		hints = append(hints, l.argumentHint(c)...)
+	case e.Code == command.ExitNotFound && l.hasPattern():
+		hints = []string{e.Why, noPatterns}
 	}
 
 	if len(hints) == 0 {
@@ -259,10 +270,13 @@ func ownFlags(c *cobra.Command) []string {
 }
 
 // argumentHint returns a line for arguments that c doesn't take, if there is a guess for them.
-func argumentHint(c *cobra.Command, args []string) []string {
+func (l line) argumentHint(c *cobra.Command) []string {
+	args := l.args
 	words := slices.Clone(args[min(2, len(args)):])
 	if len(args) > 1 || (len(args) == 1 && c.ValidateArgs(nil) == nil) {
 		words = append(words, anyArgument)
+	} else if len(args) == 1 {
+		words = append(words, noProgram)
 	}
 
 	for _, word := range words {
@@ -273,9 +287,13 @@ func argumentHint(c *cobra.Command, args []string) []string {
 	return nil
 }
 
-// misread returns a warning for each flag such as -endpoints=A, which the library reads as -e with
-// the value "ndpoints=A". Scripts may rely on that reading, so it isn't an error.
+// misread returns a warning for each word that is accepted in another meaning, as -endpoints=A is
+// read as -e ndpoints=A. Scripts may rely on that reading, so it isn't an error.
 func (l line) misread() (warnings []string) {
+	if l.named.Name() == "watch" && l.hasPattern() { // a watch also accepts a name that doesn't exist
+		warnings = append(warnings, noPatterns)
+	}
+
 	for _, typed := range l.flags {
 		_, isGuess := findGuess(l.named, typed)
 		if typed[1] == '-' || (!isGuess && !slices.Contains(flagNames(l.named), typed[1:])) {

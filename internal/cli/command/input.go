@@ -45,17 +45,15 @@ func (a *Invocation) UnreadInput() (has, mayGet bool) {
 	case err != nil:
 	case info.Mode().IsRegular():
 		at, err := f.Seek(0, io.SeekCurrent)
-		return err == nil && at < info.Size(), false
+		return err == nil && at == 0 && info.Size() > 0, false // after 0, a loop is reading it
 	case info.Mode()&(os.ModeNamedPipe|os.ModeSocket) != 0:
 		return pollPipe(f)
 	}
 	return false, false
 }
 
-// WarnOfEmpty says that something was stored without the data of standard input.
-func (a *Invocation) WarnOfEmpty(what string) {
-	a.Warn(`the %s is empty, because only "-" reads standard input; give "" if that is intended`, what)
-}
+// OnlyDashReads is the reason why something was stored without the data of standard input.
+const OnlyDashReads = `only "-" reads standard input; give "" if that is intended`
 
 // Stdin reads standard input, up to the limit of the server.
 func (a *Invocation) Stdin(limit int64) ([]byte, error) {

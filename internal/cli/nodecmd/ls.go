@@ -202,6 +202,9 @@ func newTree(g *command.Globals) *cobra.Command {
 			if err != nil {
 				return command.Failed(err, "list %s", path)
 			}
+			if values && a.Output == "raw" {
+				a.Warn("-o raw prints only the paths; -o json has the values too")
+			}
 			if a.Output != "table" {
 				return o.print(a, path, all)
 			}

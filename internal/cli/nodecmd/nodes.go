@@ -141,7 +141,7 @@ Exit code 4: the condition isn't met, or the node exists without this --ttl. Not
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			switch {
 			case parents && w.Conditional(a.Cmd):
-				return command.UsageError(a.Cmd, errors.New("-p works only for a new node, and a condition only for an existing one"))
+				return command.UsageError(a.Cmd, errors.New("--parents works only for a new node, and a condition only for an existing one"))
 			case ttl <= 0 && a.Cmd.Flags().Changed("ttl"):
 				return command.UsageError(a.Cmd, errors.New("--ttl must be above 0; leave it out for a node that never expires"))
 			case ttl > 0 && w.Conditional(a.Cmd):
@@ -242,9 +242,9 @@ alive, so the node is deleted or will be.`,
 			if err != nil {
 				return err
 			}
-			// Empty nodes are common, so an idle pipe, as under ssh, is no reason for a warning.
+			// Empty nodes are common, so this is only a note, and none for an idle pipe as under ssh.
 			if has, _ := a.UnreadInput(); len(args) == 1 && has {
-				a.WarnOfEmpty("value")
+				a.Note("the value is empty, because %s", command.OnlyDashReads)
 			}
 			if o.hold {
 				return o.createHeld(ctx, a, args[0], data)

@@ -51,7 +51,7 @@ from standard input.`,
 				return command.Failed(err, "push to queue %q", args[0])
 			}
 			if has, mayGet := a.UnreadInput(); len(args) == 1 && (has || mayGet) {
-				a.WarnOfEmpty("item")
+				a.Warn("the item is empty, because %s", command.OnlyDashReads)
 			}
 			if a.Output == "json" {
 				a.Out.JSON(answer.Body)

@@ -233,7 +233,7 @@ func settleFailed(
 			}
 		}
 		err := settleEach(ctx, a, args[0], ids, all, what, r, "queues failed")
-		if err == nil && all {
+		if err == nil && all && (len(ids) > 0 || command.IsTerminal(a.IO.Err)) { // an idle cron job sends no mail
 			a.Note("%s %s of queue %q", done, phrase.Plural(len(ids), "failed item"), args[0])
 		}
 		return err
