@@ -2556,7 +2556,11 @@ var Client = class {
    */
   #read(target, signal, missing) {
     const reading = signal ? this.request("GET", target, { signal }) : this.request("GET", target);
-    return missing ? reading.catch(ignoring(missing)) : reading;
+    if (!missing) return reading;
+    return reading.catch((error) => {
+      if (error === signal?.reason) throw error;
+      return ignoring(missing)(error);
+    });
   }
   /**
    * A guard that is present but undefined usually comes from a variable that was never set.

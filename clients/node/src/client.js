@@ -287,7 +287,12 @@ export class Client {
    */
   #read(target, signal, missing) {
     const reading = signal ? this.request("GET", target, { signal }) : this.request("GET", target);
-    return missing ? reading.catch(ignoring(missing)) : reading;
+    if (!missing) return reading;
+
+    return reading.catch((error) => {
+      if (error === signal?.reason) throw error; // it may have any code
+      return ignoring(missing)(error);
+    });
   }
 
   /**
