@@ -11,7 +11,7 @@ import (
 // to ours. Guesses aren't aliases: few mean exactly the same here, and an alias stays for ever.
 type guess struct {
 	in    string // commands, separated by commas; "" for every command that has what is meant
-	typed string // alternatives, separated by commas; a flag has one dash, however it is typed
+	typed string // alternatives, separated by commas; a flag has one dash, unless it is one of ours
 	meant string // a flag, or a command below the one that was typed; may be empty
 	note  string
 }
@@ -20,13 +20,15 @@ type guess struct {
 const anyArgument, noProgram = "*", "(no program)"
 
 const (
-	top           = "coord" // for a flag: before the command
-	locking       = "lock, locks acquire"
-	writing       = "set, create"
-	holding       = "lock, elect, barrier, once, queues pop, groups join"
+	top     = "coord" // for a flag: before the command
+	locking = "lock, locks acquire"
+	writing = "set, create"
+	holding = "lock, elect, barrier, once, queues pop, groups join"
+	waiting = "lock, locks acquire, elect, barrier, queues pop, barriers wait, latches wait"
+
 	readThenWrite = "read the node with coord get --stat, and then give --if-version to set or rm"
-	accessControl = "coord accounts (ls, add, rm, token) manages users and tokens; there are no roles, but coord rules (ls, set, rm) grants each account its permissions"
-	waiting       = "lock, locks acquire, elect, barrier, queues pop, barriers wait, latches wait"
+	accessControl = "coord accounts (ls, add, rm, token) manages users and tokens; " +
+		"there are no roles, but coord rules (ls, set, rm) grants each account its permissions"
 )
 
 // guesses has the more special of two matching rows first.
@@ -43,7 +45,7 @@ var guesses = []guess{
 	{top, "kv", "", "keys are nodes: use coord get, set, ls or rm"},
 	{top, "children, keys, scan, hkeys, dir, find", "ls /PATH", "it has no patterns; -R includes everything below the node"},
 	{top, "mget, hgetall, hvals", "tree /PATH --values", ""},
-	{top, "mset, multi, exec, transaction", "txn -f FILE", "its help has an example"},
+	{top, "mset, multi, exec, transaction", "txn -f FILE", `each operation is like {"op":"create","path":"/a","data":"1","replace":true}`},
 	{top, "cas", "set /PATH VALUE --if-version N", ""},
 	{top, "mk, mkdir, touch, add, setnx", "create /PATH VALUE", ""},
 	{top, "setex, psetex", "set /PATH VALUE --ttl DURATION", ""},
@@ -69,7 +71,7 @@ var guesses = []guess{
 	{top, "incr, incrby, incrbyfloat, hincrby, increment", "counters add NAME N", "N is a whole number"},
 	{top, "decr, decrby, decrement", "counters add NAME -- -N", ""},
 	{top, "lpush, rpush, xadd, push, enqueue", "queues push NAME ITEM", ""},
-	{top, "lpop, rpop, blpop, brpop, xread, xreadgroup, pop, dequeue", "queues pop NAME", ""},
+	{top, "lpop, rpop, blpop, brpop, xread, xreadgroup, pop, dequeue", "queues pop NAME", "it waits for an item, unless you give --try or --wait DURATION"},
 	{top, "llen, lrange, xlen", "queues show NAME", ""},
 	{top, "unlock, release", "locks release NAME", "coord locks break takes a lock from another holder"},
 	{top, "flock, mutex, acquire", "lock NAME -- CMD", ""},
@@ -128,9 +130,10 @@ var guesses = []guess{
 	{"acls", "bootstrap, token, policy, role", "", accessControl},
 
 	// Flags of flock, and of the locks of consul and etcdctl.
-	{locking, "-n", "--try", "for Consul's semaphore, use --limit N"},
-	{locking, "-try", "--wait DURATION", "--try gives up at once"},
-	{waiting, "-w, -timeout", "--wait DURATION", "--timeout limits only each request"},
+	{"locks acquire", "-n, -nb, -nonblock, -try", "", "it gives up at once, unless you give --wait DURATION"},
+	{"lock", "-n", "--try", "for Consul's semaphore, use --limit N"},
+	{"lock", "-try", "--wait DURATION", "--try gives up at once"},
+	{waiting, "-w, -timeout, --timeout", "--wait DURATION", "--timeout limits only each request"},
 	{"", "-n, -nb, -nonblock, -nonblocking, -no-wait", "--try", ""},
 	{locking, "-s", "--shared", ""},
 	{locking, "-x, -exclusive", "", "a lock is exclusive unless you give --shared"},
@@ -146,10 +149,10 @@ var guesses = []guess{
 	// Flags and arguments for data.
 	{"get", "-prefix, -recurse, -recursive, -r, -from-key", "", "for a subtree, use coord tree /PATH --values, or coord ls /PATH -R --long for the stats"},
 	{"get", "-keys, -keys-only, -separator, -limit", "", "to list nodes, use coord ls /PATH, which has -R and --limit"},
-	{"get", "-count-only", "", "coord stat /PATH counts the children"},
+	{"get", "-count-only", "", "coord ls /PATH -R | wc -l counts a subtree"},
 	{top, "-scan, -pattern", "", "coord ls / -R lists all nodes; filter them with grep"},
 	{"get", anyArgument, "", "it takes one path, and no range; coord tree /PATH --values reads a subtree"},
-	{"rm", anyArgument, "", "it takes one path; coord txn deletes several at once"},
+	{"rm", anyArgument, "", "it takes one path; use xargs -n 1 for several"},
 	{"get", "-w, -watch", "--output json", "to wait for a change, use coord watch /PATH"},
 	{"get", "-s, -detailed", "--stat", "for one node"},
 	{"get", "-print-value-only", "--raw", "for one node"},
@@ -159,7 +162,8 @@ var guesses = []guess{
 	{"", "-rev, -revision", "--at ZXID", ""},
 	{"", "-rev, -revision, -index", "--since ZXID", "it starts after that change, not with it"},
 	{"watch", "-service, -passingonly", "", "use coord services watch NAME"},
-	{"watch", "-type, -key", "", "write coord watch /PATH for keys, with -R for a subtree and --exec CMD for a program, or coord services watch NAME for one service"},
+	{"watch", "-type", "", "use coord watch /PATH for keys, with -R for a subtree, or coord services watch NAME for one service"},
+	{"watch", "-key, " + anyArgument, "", `it takes one path, and --exec CMD for a program, which reads the value with coord get "$COORD_EVENT_PATH"`},
 	{"", "-n, -count, -max-count", "--limit N", ""},
 	{"set", "-nx, nx, -if-not-exists", "", "coord create writes only if the node doesn't exist"},
 	{"set", "-xx, xx", "--if-version N", "it writes only if the node exists with that version"},
@@ -191,6 +195,7 @@ var guesses = []guess{
 	{"", "-stale", "--consistency eventual", ""},
 	{"", "-consistent", "--consistency linearizable", "that is the default"},
 	{top, "-h, -p, -u", "--endpoints HOST:PORT", ""},
+	{top, "-n", "", "there are no numbered databases; use a subtree such as /db1"},
 	{top, "-a", "--token-file FILE", "or set COORD_TOKEN"},
 	{"", "-http-addr, -host, -port, -url, -addr, -address, -server", "--endpoints HOST:PORT", ""},
 	{"", "-token, -pass, -password", "--token-file FILE", "or set COORD_TOKEN; others can see a command line"},

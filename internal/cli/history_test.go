@@ -262,6 +262,12 @@ func TestHistoryOfBestMember(t *testing.T) {
 	}
 }
 
+func TestHistoryNamesSubtree(t *testing.T) {
+	playUndo(t, `
+		set /a/b x -p
+		history /a => changes of /a itself; -R includes`)
+}
+
 // TestAdviceAfterManyJobs: the application goes on after the mistake, and finishes more jobs than a page or the advice covers.
 func TestAdviceAfterManyJobs(t *testing.T) {
 	testenv.Long(t)

@@ -19,7 +19,7 @@ import (
 // of guesses, or else by its spelling. The library stops at the first mistake. But a line for
 // another tool has several, so the error explains all of them.
 
-// line is a typed command line, up to a "--".
+// line is a typed command line, without the program that follows a "--".
 type line struct {
 	named  *cobra.Command // cobra stops before this command if an earlier flag is unknown
 	flags  []string       // the words that are flags, without their values
@@ -30,8 +30,10 @@ type line struct {
 
 func readLine(root *cobra.Command, words []string) line {
 	l := line{named: root}
+	var rest []string
 	if end := slices.Index(words, "--"); end >= 0 {
-		words, l.dashes = words[:end], true
+		words, rest = words[:end], words[end+1:]
+		l.dashes = true
 	}
 
 	// Without "--", the second argument in a row begins the program, which has its own flags.
@@ -54,8 +56,14 @@ func readLine(root *cobra.Command, words []string) line {
 			}
 		}
 	}
+
+	if !l.runsProgram() {
+		l.args = append(l.args, rest...)
+	}
 	return l
 }
+
+func (l line) runsProgram() bool { return strings.Contains(l.named.Use, "-- CMD") }
 
 // lacksDashes reports whether a program must follow a "--" that isn't there.
 func (l line) lacksDashes() bool { return !l.dashes && strings.Contains(l.named.Use, " -- CMD") }
@@ -105,7 +113,7 @@ func (l line) explain(c *cobra.Command, e *command.Error) {
 		hints = l.flagHints(l.named, "")
 	case isInvalid:
 		hints = l.flagHints(l.named, "")
-	case strings.HasPrefix(e.Why, "usage: ") && !l.dashes && c.ValidateArgs(l.args) != nil:
+	case strings.HasPrefix(e.Why, "usage: ") && (!l.dashes || !l.runsProgram()) && c.ValidateArgs(l.args) != nil:
 		hints = l.flagHints(c, "")
 		if len(hints) > 0 { // a proposed line would keep these flags
 			e.Next = c.CommandPath() + " --help"
@@ -210,14 +218,14 @@ func (l line) flagHints(c *cobra.Command, failed string) (hints []string) {
 
 // pointer returns what to type instead of a flag, or "".
 func (l line) pointer(c *cobra.Command, typed string) string {
-	if g, _ := findGuess(c.Root(), typed); g.in == top && slices.Contains(l.early, typed) {
-		return g.advice("")
+	g, found := findGuess(c, typed)
+	if global, _ := findGuess(c.Root(), typed); g.in == "" && global.in == top && slices.Contains(l.early, typed) {
+		return global.advice("")
 	}
 
-	g, found := findGuess(c, typed)
 	name := strings.TrimLeft(typed, "-")
 	switch known := lookup(c, typed) != nil; {
-	case found && g.in != "":
+	case found && g.in != "" && (!known || listed(g.typed, typed)):
 		return g.advice("")
 	case known && slices.Contains(l.early, typed) && lookup(c.Root(), typed) == nil:
 		return "it is a flag of " + c.CommandPath() + ", so put it after that command"
