@@ -182,6 +182,15 @@ func (g *guide) lock(a, b *process) {
 	holder.send()
 	g.token(a, third)
 	a.send("return").expect("returned")
+
+	// Curator doesn't wait for these holders, so the work must not begin.
+	for i, flag := range []string{"--limit 2", "--scheme kazoo"} {
+		name := fmt.Sprint("shop-other-", i)
+		other := spawn(g.t, g.shell("exec coord lock "+name+" "+flag+" -- sh -c 'echo held; read line'")...)
+		other.expect("held")
+		a.send("lock", "/locks/"+name).expect("IllegalStateException")
+		other.send()
+	}
 }
 
 func (g *guide) election(a, b *process) {
