@@ -15,10 +15,10 @@ export class Client {
   close(): Promise<void>;
 
   /** Reads a node, or returns null if it doesn't exist. */
-  get(path: string, options?: Abortable | number): Promise<Node | null>;
+  get(path: string, options?: AbortableOrOwn): Promise<Node | null>;
 
   /** Lists the names of a node's children, in byte order. */
-  children(path: string, options?: Abortable | number): Promise<string[]>;
+  children(path: string, options?: AbortableOrOwn): Promise<string[]>;
 
   /**
    * Sets a node's data. Without `ifMatch`, it creates a missing node. A node with a `ttlMs` is
@@ -91,7 +91,7 @@ export class Client {
   ): Promise<void>;
 
   /** Returns the leader of an election, if there is one. */
-  leader(name: string, options?: Abortable | number): Promise<Leader | null>;
+  leader(name: string, options?: AbortableOrOwn): Promise<Leader | null>;
 
   /**
    * Registers an instance, and again after each loss. While the id is taken, it waits. `signal`
@@ -241,7 +241,12 @@ type UrlOptions = Omit<ClientOptions, "endpoints"> & {
   endpoints?: string | URL | (string | URL)[];
 };
 
-/** `get`, `children` and `leader` ignore a number in its place, so that `map` can call them. */
+/**
+ * `{ signal }`, as in Abortable. Any type is allowed, because `map` passes an index here, and a
+ * subclass may have a parameter of its own. A wrong option causes a warning.
+ */
+type AbortableOrOwn = any;
+
 type Abortable = {
   /** Ends the call with the signal's reason. */
   signal?: AbortSignal;
