@@ -49,7 +49,7 @@ func readLine(root *cobra.Command, words []string) line {
 		default:
 			l.flags, arguments = append(l.flags, name), 0
 			f := cmp.Or(lookup(l.named, name), lookup(root, name))
-			numberFollows := i+1 < len(words) && strings.Trim(words[i+1], "0123456789.") == ""
+			numberFollows := i+1 < len(words) && isNumber(words[i+1])
 			takesValue := (f == nil && numberFollows) || (f != nil && f.NoOptDefVal == "")
 			if takesValue && !joined {
 				i++
@@ -62,6 +62,8 @@ func readLine(root *cobra.Command, words []string) line {
 	}
 	return l
 }
+
+func isNumber(word string) bool { return word != "" && strings.Trim(word, "0123456789.") == "" }
 
 func (l line) runsProgram() bool { return strings.Contains(l.named.Use, "-- CMD") }
 
@@ -105,7 +107,8 @@ func (l line) explain(c *cobra.Command, e *command.Error) {
 		}
 
 		hints = l.flagHints(l.named, typed)
-		if l.pointer(l.named, typed) == "" && (strings.HasPrefix(e.Why, "usage: ") || len(l.args) > 1) {
+		mayBeValue := !strings.HasPrefix(e.Why, "usage: ") && (len(l.args) < 2 || isNumber(typed[1:]))
+		if l.pointer(l.named, typed) == "" && !mayBeValue {
 			hints = append(hints, ownFlags(l.named)...)
 		}
 	case errors.Is(e.Err, pflag.ErrHelp): // cobra has taken the next word for its value
@@ -114,11 +117,12 @@ func (l line) explain(c *cobra.Command, e *command.Error) {
 	case isInvalid:
 		hints = l.flagHints(l.named, "")
 	case strings.HasPrefix(e.Why, "usage: ") && (!l.dashes || !l.runsProgram()) && c.ValidateArgs(l.args) != nil:
-		hints = l.flagHints(c, "")
-		if len(hints) > 0 { // a proposed line would keep these flags
+		if len(l.misread()) > 0 { // a proposed line would keep these flags
 			e.Next = c.CommandPath() + " --help"
 		}
-		hints = append(hints, l.argumentHint(c)...)
+		if strings.HasSuffix(e.Next, " --help") {
+			hints = append(l.flagHints(c, ""), l.argumentHint(c)...)
+		}
 	case e.Code == command.ExitNotFound && l.hasPattern():
 		hints = []string{e.Why, noPatterns}
 	}
@@ -163,14 +167,14 @@ func (l line) explainCommand(u *command.UnknownCommand, e *command.Error) {
 		e.Why, e.Next = strings.Join(hints, "\n"), meant.CommandPath()+" --help"
 	case g.note != "":
 		e.Why = g.note
-	case u.Parent.HasParent():
+	case !u.Parent.HasParent():
+		e.Why = "coord manual coming-from translates the commands of other tools"
+	case u.Parent.HasSubCommands() && u.Parent.Use == u.Parent.Name(): // else its usage says more
 		var names []string
 		for _, c := range u.Parent.Commands() {
 			names = append(names, c.Name())
 		}
 		e.Why = "it has " + phrase.List(names, "and")
-	default:
-		e.Why = "coord manual coming-from translates the commands of other tools"
 	}
 }
 
@@ -218,19 +222,22 @@ func (l line) flagHints(c *cobra.Command, failed string) (hints []string) {
 
 // pointer returns what to type instead of a flag, or "".
 func (l line) pointer(c *cobra.Command, typed string) string {
+	known, early := lookup(c, typed) != nil, slices.Contains(l.early, typed)
 	g, found := findGuess(c, typed)
-	if global, _ := findGuess(c.Root(), typed); g.in == "" && global.in == top && slices.Contains(l.early, typed) {
-		return global.advice("")
-	}
-
+	global, _ := findGuess(c.Root(), typed)
 	name := strings.TrimLeft(typed, "-")
-	switch known := lookup(c, typed) != nil; {
-	case found && g.in != "" && (!known || listed(g.typed, typed)):
-		return g.advice("")
-	case known && slices.Contains(l.early, typed) && lookup(c.Root(), typed) == nil:
+
+	switch {
+	case known && early && lookup(c.Root(), typed) == nil:
 		return "it is a flag of " + c.CommandPath() + ", so put it after that command"
+	case known && !early && l.lacksDashes() && listed(g.typed, typed): // flock has no "--"
+		return g.advice("")
 	case known:
 		return ""
+	case g.in != "":
+		return g.advice("")
+	case global.in == top && early:
+		return global.advice("")
 	case slices.Contains(flagNames(c), name):
 		return "did you mean --" + name + "?"
 	case found:

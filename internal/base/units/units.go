@@ -26,7 +26,7 @@ var (
 
 	// quantity matches a number and its unit, which may be empty.
 	quantity     = regexp.MustCompile(`^(-?` + decimal + `) *([a-zA-Z]*)$`)
-	durationPart = regexp.MustCompile(`^(` + decimal + `) *(\pL+),? *`)
+	durationPart = regexp.MustCompile(`^(` + decimal + `) *(\pL+) *`)
 )
 
 const day = 24 * time.Hour

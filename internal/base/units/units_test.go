@@ -26,10 +26,10 @@ func check[T any](t *testing.T, read func(string) (T, error), cases map[string]s
 func TestDuration(t *testing.T) {
 	check(t, Duration, map[string]string{
 		"0": "0s", "-5s": "-5s", "1h30m": "1h30m0s", "1d": "24h0m0s", "1d12h": "36h0m0s", "1.5d": "36h0m0s", "2W": "336h0m0s",
-		" 5 min\r": "5m0s", "1 hour, 30 Minutes": "1h30m0s", "30S": "30s", "100MS": "100ms", "010d": "240h0m0s", "0.1 sec": "100ms",
+		" 5 min\r": "5m0s", "1 hour 30 Minutes": "1h30m0s", "30S": "30s", "100MS": "100ms", "010d": "240h0m0s", "0.1 sec": "100ms",
 		"60": "such as 60s or 60ms", "0.5": "such as 0.5s or 0.5ms", "5M": "write 5m, or days such as 30d",
 		"1mo": "30d or 365d", "2 years": "30d or 365d", "106752d": "too large", "106751d1d": "too large",
-		"": "or 7d", "1h30": "or 7d", "d": "or 7d", "-1d": "or 7d", "1,5h": "or 7d", "1:30": "or 7d", "PT30S": "or 7d",
+		"": "or 7d", "1h30": "or 7d", "d": "or 7d", "-1d": "or 7d", "1,5h": "or 7d", "1s,2s": "or 7d", "1:30": "or 7d", "PT30S": "or 7d",
 		strings.Repeat("1d", 1e6): "or 7d",
 	})
 }

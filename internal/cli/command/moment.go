@@ -61,8 +61,11 @@ func FormatMoment(t time.Time) string { return string(op.Time(t.UnixMilli()).App
 // unixSeconds matches the forms of a Unix time that can't be a zxid.
 var unixSeconds = regexp.MustCompile(`^(@\d{1,11}(\.\d+)?|\d{10}\.\d+)$`)
 
-// article matches the "a" of "a day ago".
-var article = regexp.MustCompile(`\ban? `)
+// These match the "a" and the comma of "a day, 2 hours ago".
+var (
+	article   = regexp.MustCompile(`\ban? `)
+	afterUnit = regexp.MustCompile(`(\pL),`)
+)
 
 // parseAge reads "10m", "1d2h ago" or "2 weeks ago". As for date(1), "yesterday" is this time of the day before.
 func parseAge(s string, now time.Time) (time.Time, bool) {
@@ -73,6 +76,7 @@ func parseAge(s string, now time.Time) (time.Time, bool) {
 		return now.AddDate(0, 0, -1), true
 	}
 
-	age, err := units.Duration(article.ReplaceAllString(strings.TrimSuffix(s, "ago"), "1"))
+	s = afterUnit.ReplaceAllString(strings.TrimSuffix(s, "ago"), "$1 ")
+	age, err := units.Duration(article.ReplaceAllString(s, "1"))
 	return now.Add(-age), err == nil && !strings.ContainsAny(s, "+-") // a sign could mean either way
 }
