@@ -205,3 +205,20 @@ func TestUnreadInput(t *testing.T) {
 		tc.in.Close()
 	}
 }
+
+// FuzzLine: any line can be read, because that happens before each command.
+func FuzzLine(f *testing.F) {
+	for _, line := range []string{"-é --=x - lock -xn 5 a -- b", "watch * -ex=1", "-e", "kv get -recurse --"} {
+		f.Add(line)
+	}
+
+	root := allCommands()
+	f.Fuzz(func(t *testing.T, text string) {
+		l := readLine(root, strings.Split(text, " "))
+		for _, hint := range slices.Concat(l.misread(), l.flagHints(l.named, ""), l.argumentHint(l.named)) {
+			if hint == "" {
+				t.Errorf("%q gets an empty hint", text)
+			}
+		}
+	})
+}

@@ -23,8 +23,8 @@ const (
 	ExitDamaged     = 65 // serve, dev: the data directory is damaged or not this member's (EX_DATAERR)
 )
 
-// Error is an error with its exit code, its reason and the next step, which is a command or a sentence. It is
-// printed on up to three lines.
+// Error is an error with its exit code, its reason and the next step, which is a command or a sentence. Each
+// begins a line.
 type Error struct {
 	Code    int
 	Err     error
