@@ -45,7 +45,7 @@ var guesses = []guess{
 	{top, "kv", "", "keys are nodes: use coord get, set, ls or rm"},
 	{top, "children, keys, scan, hkeys, dir, find", "ls /PATH", "it has no patterns; -R includes everything below the node"},
 	{top, "mget, hgetall, hvals", "tree /PATH --values", ""},
-	{top, "mset, multi, exec, transaction", "txn -f FILE", `each operation is like {"op":"create","path":"/a","data":"1","replace":true}`},
+	{top, "mset, multi, exec, transaction", "txn -f FILE", `such as {"ops":[{"op":"create","path":"/a","data":"1","replace":true}]}`},
 	{top, "cas", "set /PATH VALUE --if-version N", ""},
 	{top, "mk, mkdir, touch, add, setnx", "create /PATH VALUE", ""},
 	{top, "setex, psetex", "set /PATH VALUE --ttl DURATION", ""},

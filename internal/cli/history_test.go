@@ -2,6 +2,10 @@ package cli
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"regexp"
 	"strings"
@@ -266,6 +270,24 @@ func TestHistoryNamesSubtree(t *testing.T) {
 	playUndo(t, `
 		set /a/b x -p
 		history /a => changes of /a itself; -R includes`)
+}
+
+// TestHistoryNeedsNoWebSocket: in an outage, a member serves only its plain requests.
+func TestHistoryNeedsNoWebSocket(t *testing.T) {
+	member, _ := url.Parse(startMember(t))
+	forward := httputil.NewSingleHostReverseProxy(member)
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Upgrade") != "" {
+			t.Errorf("the command has asked for %s", r.URL)
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	defer proxy.Close()
+
+	execute(t.Context(), "", "set", "/a", "x", "-e", member.String())
+	if r := execute(t.Context(), "", "history", "/a", "-e", proxy.URL); r.code != 0 || strings.Contains(r.err, "-R") {
+		t.Errorf("the history of a node without children: %s", r.show())
+	}
 }
 
 // TestAdviceAfterManyJobs: the application goes on after the mistake, and finishes more jobs than a page or the advice covers.

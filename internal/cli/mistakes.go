@@ -163,6 +163,8 @@ func (l line) pointer(c *cobra.Command, typed string) string {
 	name := strings.TrimLeft(typed, "-")
 
 	switch {
+	case known && early && global.in == top:
+		return global.advice("") + " The flag of " + c.CommandPath() + " belongs after that command"
 	case known && early && lookup(c.Root(), typed) == nil:
 		return "it is a flag of " + c.CommandPath() + ", so put it after that command"
 	case known && !early && l.lacksDashes() && listed(g.typed, typed): // flock has no "--"
