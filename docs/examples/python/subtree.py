@@ -1,9 +1,11 @@
+from typing import Any
+
 import coordkv
 
 with coordkv.Client() as client:
     client.set("/app/db/port", "5432", parents=True)
 
-    page = {"next": ""}
+    page: dict[str, Any] = {"next": ""}
     while "next" in page:
         [page] = client.txn([{"op": "subtree", "path": "/app", "after": page["next"]}])
         for node in page["nodes"]:
