@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -76,6 +77,10 @@ func (f *exportFlags) run(ctx context.Context, a *command.Invocation, sources []
 	if err != nil {
 		return err
 	}
+
+	// The walks leave a path of garbage for each node. A check runs beside the member, so the
+	// heap must not grow to twice the state before that is collected.
+	defer debug.SetGCPercent(debug.SetGCPercent(25))
 	f.Progress = a.Progress
 	f.Current = newest != "" || f.minority
 	name, report, err := zkmove.Export(ctx, m, dirs, f.ExportOptions)
@@ -121,6 +126,7 @@ func (f *exportFlags) load(a *command.Invocation, sources []string) (*fsm.Machin
 	if err != nil {
 		return nil, "", err
 	}
+	a.Progress("reading %s", all[newest].Name)
 	s, err := backup.ReadDir(all[newest].Name)
 	if err != nil {
 		return nil, "", err
