@@ -25,27 +25,42 @@ var sessionsEnded = fmt.Sprintf("sessions ended, of %d", movingSessions)
 
 // cutOvers measures the move through a standby at two sizes.
 func (b *bench) cutOvers() error {
-	if all := b.among("zookeeper"); !slices.Contains(all, "coord") || !slices.Contains(all, "zookeeper") {
-		return nil
-	}
-	return errors.Join(b.cutOver(b.nodes/10), b.cutOver(b.nodes))
+	return errors.Join(b.cutOver(throughStandby, b.nodes/10, 3), b.cutOver(throughStandby, b.nodes, 3))
 }
 
-// cutOver moves three servers of ZooKeeper to three members of coord, which take over their ports, while clients write.
-func (b *bench) cutOver(nodes int) error {
+// hugeCutOvers has one server, because three don't fit into one machine. The kernel frees a heap
+// before it closes the ports of its process, and does that faster with huge pages.
+func (b *bench) hugeCutOvers() error {
+	return errors.Join(
+		b.cutOver(throughStandby, 10*b.nodes, 1),
+		b.cutOver(withHugePages, 10*b.nodes, 1, "-XX:+UseTransparentHugePages"))
+}
+
+// heapFor returns the option for a heap that holds a tree of the move.
+func heapFor(nodes int) string { return fmt.Sprintf("-Xmx%dm", max(3<<10, nodes/1200)) }
+
+func (b *bench) hasZooKeeper() bool { return slices.Contains(b.among("zookeeper"), "zookeeper") }
+
+// cutOver moves servers of ZooKeeper to members of coord, which take over their ports, while
+// clients write.
+func (b *bench) cutOver(title string, nodes, servers int, javaOptions ...string) error {
+	if !b.hasZooKeeper() || !slices.Contains(b.among(""), "coord") {
+		return nil
+	}
+
 	dir, err := os.MkdirTemp(b.dir, "standby")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	both, err := freePorts(6)
+	both, err := freePorts(2 * servers)
 	if err != nil {
 		return err
 	}
-	m := &moving{binary: b.binaries["coord"], dir: dir, zkPorts: both[:3], coordPorts: both[3:]}
+	m := &moving{binary: b.binaries["coord"], dir: dir, zkPorts: both[:servers], coordPorts: both[servers:]}
 	defer m.zk.stop()
 	defer m.coord.stop()
-	err = m.startZooKeeper(nodes)
+	err = m.startZooKeeper(nodes, append(javaOptions, heapFor(nodes)))
 	if err != nil {
 		return err
 	}
@@ -55,7 +70,7 @@ func (b *bench) cutOver(nodes int) error {
 	defer stopClients()
 	clients := make([]mover, movingSessions)
 	for i := range clients {
-		clients[i] = mover{to: zookeeper{loopback(m.zkPorts[i%3].client)}, node: i}
+		clients[i] = mover{to: zookeeper{loopback(m.zkPorts[i%servers].client)}, node: i}
 		running.Go(func() { clients[i].run(ctx) })
 	}
 	time.Sleep(2 * time.Second) // the import needs a write of this epoch
@@ -66,6 +81,7 @@ func (b *bench) cutOver(nodes int) error {
 	}
 	prepared := time.Since(start)
 	time.Sleep(3 * time.Second)
+	resident := m.zk.resident() / servers
 	stopped := time.Now()
 	for _, cmd := range m.zk.cmds {
 		cmd.Process.Signal(syscall.SIGTERM)
@@ -92,10 +108,11 @@ func (b *bench) cutOver(nodes int) error {
 		closed = max(closed, c.moved.Sub(stopped))
 	}
 	add := func(what, unit string, value float64) {
-		b.report.add(number(float64(nodes))+" nodes through a standby: "+what, unit, "coord", value)
+		b.report.add(number(float64(nodes))+title+what, unit, "coord", value)
 	}
 	add("preparation, while ZooKeeper serves", "s", prepared.Seconds())
-	add("port closed", "s", closed.Seconds())
+	add(portClosed, "s", closed.Seconds())
+	add(stoppedMemory, "MiB", float64(resident>>20))
 	add(sessionsEnded, "sessions", ended)
 	return nil
 }
@@ -111,32 +128,39 @@ func (m *moving) path(side string, i int, below ...string) string {
 	return filepath.Join(append([]string{m.dir, fmt.Sprint(side, i)}, below...)...)
 }
 
-func (m *moving) startZooKeeper(nodes int) error {
+func (m *moving) startZooKeeper(nodes int, javaOptions []string) error {
 	files := filepath.Join(m.dir, "files")
 	err := writeZooKeeperFiles(files, nodes)
-	for i := range m.zkPorts {
-		err = errors.Join(err, os.Mkdir(m.path("zk", i), 0o700))
-		_, cmd, startErr := member("zookeeper", "", m.path("zk", i), m.zkPorts, i)
+	for i, p := range m.zkPorts {
+		cmd, startErr := configureZooKeeper(m.path("zk", i), i, p.client, ensembleOf(m.zkPorts, i), javaOptions...)
 		err = errors.Join(err, startErr, os.CopyFS(m.path("zk", i, "data", "version-2"), os.DirFS(files)))
 		if err != nil {
 			return err
 		}
 		err = m.zk.run(cmd, m.path("zk", i, "log"))
 	}
-	for _, p := range m.zkPorts {
-		z := zookeeper{loopback(p.client)}
-		for start := time.Now(); err == nil; time.Sleep(100 * time.Millisecond) {
-			c, dialErr := z.dial(0)
-			if dialErr == nil {
-				c.close()
-				break
-			}
-			if time.Since(start) > 2*startTime {
-				err = fmt.Errorf("ZooKeeper doesn't serve: %w", dialErr)
-			}
+
+	for i, p := range m.zkPorts {
+		if err == nil {
+			err = m.zk.awaitZooKeeper(i, p.client)
 		}
 	}
 	return err
+}
+
+// awaitZooKeeper waits until server i grants a session.
+func (s *server) awaitZooKeeper(i, port int) error {
+	z := zookeeper{loopback(port)}
+	for start := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+		c, err := z.dial(0)
+		if err == nil {
+			c.close()
+			return nil
+		}
+		if time.Since(start) > 10*startTime || peakResident(s.cmds[i]) == 0 {
+			return errors.Join(fmt.Errorf("ZooKeeper doesn't serve: %w", err), s.lastWords())
+		}
+	}
 }
 
 // startStandby returns when the standby is ready to open.

@@ -68,6 +68,7 @@ var experiments = []struct {
 	{"import from ZooKeeper", func(b *bench) error { return b.move(b.nodes) }},
 	{hugeID + " from ZooKeeper", func(b *bench) error { return b.move(10 * b.nodes) }},
 	{"cut-over through a standby", (*bench).cutOvers},
+	{hugeID + " through a standby", (*bench).hugeCutOvers},
 	{"leader killed", (*bench).failover},
 	{"leader frozen", (*bench).frozen},
 	{"leader stopped", (*bench).handover},

@@ -18,7 +18,8 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/jute"
 )
 
-// move measures a cut-over from ZooKeeper's files with a large tree: import, restore, and the start of one member.
+// move measures a cut-over from ZooKeeper's files with a large tree: import, restore, and the start
+// of one member. It then measures the way back.
 func (b *bench) move(nodes int) error {
 	if !slices.Contains(b.among(""), "coord") {
 		return nil
@@ -38,18 +39,11 @@ func (b *bench) move(nodes int) error {
 	add := func(what, unit string, value float64) {
 		b.report.add(number(float64(nodes))+" nodes from ZooKeeper: "+what, unit, "coord", value)
 	}
-	var peak int
-	var cpu time.Duration
-	for _, args := range [][]string{
-		{"zookeeper", "import", dir, backup},
-		{"restore", backup, "--name", memberName(0), "--data-dir", filepath.Join(dir, "data"), "--cluster", memberList(all, "")},
-	} {
-		cmd := exec.Command(binary, args...)
-		resident, err := runToEnd(cmd)
-		if err != nil {
-			return err
-		}
-		peak, cpu = max(peak, resident), cpu+cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()
+	peak, cpu, err := runAll(binary,
+		[]string{"zookeeper", "import", dir, backup},
+		[]string{"restore", backup, "--name", memberName(0), "--data-dir", filepath.Join(dir, "data"), "--cluster", memberList(all, "")})
+	if err != nil {
+		return err
 	}
 	s := &server{}
 	system, cmd, err := member("coord", binary, dir, all, 0)
@@ -69,7 +63,62 @@ func (b *bench) move(nodes int) error {
 	add("CPU time of these", "s", (cpu + s.cpu()).Seconds())
 	add("peak memory of import and restore", "MiB", float64(peak>>20))
 	add("memory of the started member", "MiB", float64(s.resident()>>20))
+
+	if !b.hasZooKeeper() {
+		return nil
+	}
+	s.stop()
+	return b.moveBack(dir, nodes, all[0].client)
+}
+
+// moveBack measures the steps of "move.sh back" from the stopped member in dir to one server of
+// ZooKeeper, without the transfer between machines.
+func (b *bench) moveBack(dir string, nodes, port int) error {
+	own, backup := filepath.Join(dir, "back"), filepath.Join(dir, "last")
+	cmd, err := configureZooKeeper(own, 0, port, "", heapFor(nodes))
+	if err != nil {
+		return err
+	}
+
+	start := time.Now()
+	peak, cpu, err := runAll(b.binaries["coord"],
+		[]string{"backup", "--data-dir", filepath.Join(dir, "data"), backup},
+		[]string{"zookeeper", "export", backup, filepath.Join(own, "zoo.cfg")})
+	if err != nil {
+		return err
+	}
+
+	zk := &server{}
+	if err := zk.run(cmd, filepath.Join(own, "log")); err != nil {
+		return err
+	}
+	defer zk.stop()
+	if err := zk.awaitZooKeeper(0, port); err != nil {
+		return err
+	}
+
+	add := func(what, unit string, value float64) {
+		b.report.add(number(float64(nodes))+backToZooKeeper+what, unit, "coord", value)
+	}
+	add(wayBack, "s", time.Since(start).Seconds())
+	add("CPU time of backup and export", "s", cpu.Seconds())
+	add("CPU time of ZooKeeper's start", "s", zk.cpu().Seconds())
+	add("peak memory of backup and export", "MiB", float64(peak>>20))
 	return nil
+}
+
+// runAll runs a program with each of the lists of arguments. It returns the highest resident
+// memory, and the sum of the CPU times.
+func runAll(binary string, lists ...[]string) (peak int, cpu time.Duration, err error) {
+	for _, args := range lists {
+		cmd := exec.Command(binary, args...)
+		resident, err := runToEnd(cmd)
+		if err != nil {
+			return 0, 0, err
+		}
+		peak, cpu = max(peak, resident), cpu+cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()
+	}
+	return peak, cpu, nil
 }
 
 // runToEnd runs a command, and returns its peak resident memory. The figure of wait would include this program's memory.

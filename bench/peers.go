@@ -36,7 +36,11 @@ maxSessionTimeout=600000
 `
 
 func zookeeperCommand(dir string, all []ports, i int) (*exec.Cmd, error) {
-	var ensemble string
+	return configureZooKeeper(dir, i, all[i].client, ensembleOf(all, i), "-Xmx3g") // the manual's heap for a machine with 4 GB
+}
+
+// ensembleOf returns the list of servers for the zoo.cfg of server i.
+func ensembleOf(all []ports, i int) (ensemble string) {
 	for n, p := range all {
 		if n == i {
 			p.host = "127.0.0.1" // it listens on its own entry
@@ -45,7 +49,7 @@ func zookeeperCommand(dir string, all []ports, i int) (*exec.Cmd, error) {
 			ensemble += fmt.Sprintf("server.%d=%s:%d:%d\n", n+1, p.host, p.peer, p.second)
 		}
 	}
-	return configureZooKeeper(dir, i, all[i].client, ensemble, "-Xmx3g") // the manual's heap for a machine with 4 GB
+	return ensemble
 }
 
 // configureZooKeeper writes the files of server i, and returns its command. ensemble is empty for a standalone server.

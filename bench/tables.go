@@ -23,13 +23,32 @@ const (
 	children   = "1,000,000 children: "
 	values     = "100,000 values of 4 KiB: "
 
-	idleSessionCPU = "idle session: CPU each second"
-	throughStandby = " nodes through a standby: "
-	portClosed     = throughStandby + "port closed"
-	plainImport    = " nodes from ZooKeeper: import, restore and start"
+	idleSessionCPU  = "idle session: CPU each second"
+	throughStandby  = " nodes through a standby: "
+	withHugePages   = " nodes through a standby, with huge pages: "
+	portClosed      = "port closed"
+	stoppedMemory   = "memory of a server of ZooKeeper"
+	plainImport     = " nodes from ZooKeeper: import, restore and start"
+	backToZooKeeper = " nodes back to ZooKeeper: "
+	wayBack         = "backup, export and start"
 )
 
-var movedNodes = []string{"100,000", "1,000,000"}
+// moves are the rows of the table of the move. Its cells are in moveCells.
+var moves = []struct{ name, nodes, standby string }{
+	{"100,000", "100,000", throughStandby},
+	{"1,000,000", "1,000,000", throughStandby},
+	{"10,000,000, one server", "10,000,000", throughStandby},
+	{"the same, ZooKeeper with huge pages", "10,000,000", withHugePages},
+}
+
+// moveCells returns the measurements in a row of moves.
+func moveCells(nodes, standby string) []string {
+	cells := []string{nodes + standby + portClosed, nodes + standby + sessionsEnded, nodes + standby + stoppedMemory}
+	if standby == withHugePages {
+		return append(cells, "", "")
+	}
+	return append(cells, nodes+plainImport, nodes+backToZooKeeper+wayBack)
+}
 
 var withPeers = []string{"coord", "zookeeper", "etcd"}
 
@@ -91,9 +110,9 @@ var (
 func shownElsewhere(what string) bool {
 	all := slices.Concat(headline.rows, rateTable.rows, pauseTable.rows, sizeTable.rows, collectorTable.rows)
 	all = append(all, namedRow{what: idleSessionCPU})
-	for _, nodes := range movedNodes {
-		for _, figure := range []string{portClosed, throughStandby + sessionsEnded, plainImport} {
-			all = append(all, namedRow{what: nodes + figure})
+	for _, m := range moves {
+		for _, figure := range moveCells(m.nodes, m.standby) {
+			all = append(all, namedRow{what: figure})
 		}
 	}
 	for _, tree := range largeTrees {
@@ -130,13 +149,21 @@ func (r *report) writeLarge(out io.Writer) {
 
 // writeMove writes the pauses of a move from ZooKeeper.
 func (r *report) writeMove(out io.Writer) {
-	t := newTable(true, "nodes", "standby: the port is closed for", "sessions of 6 s that end", "plain import, on one member")
+	t := newTable(true, "nodes", "standby: the port is closed for", "sessions of 6 s that end", "ZooKeeper's memory then",
+		"plain import, on one member", "way back, to one server")
 	t.out = out
 	var from origins
-	for _, nodes := range movedNodes {
-		closed, plain := r.row(nodes+portClosed), r.row(nodes+plainImport)
-		t.row(nodes, closed.text("coord")+from.mark(closed), cmp.Or(cell(r.row(nodes+throughStandby+sessionsEnded).values, "coord"), "–"),
-			plain.text("coord")+from.mark(plain))
+	for _, m := range moves {
+		cells := []string{m.name}
+		for _, what := range moveCells(m.nodes, m.standby) {
+			x := r.row(what)
+			if x.unit == "sessions" {
+				cells = append(cells, cell(x.values, "coord"))
+			} else {
+				cells = append(cells, x.text("coord")+from.mark(x))
+			}
+		}
+		t.row(cells...)
 	}
 	t.flush()
 	from.write(out)
