@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -107,6 +108,46 @@ func TestSplicedResponses(t *testing.T) {
 				w.Errorf("value %d of the multiRead has %d bytes, want the %d that were stored", i, len(got), len(want))
 			}
 			reply.Body.Stat()
+		}
+	})
+}
+
+// TestListLargerThanTheShare: the list arrives whole, also beside clients that don't read theirs.
+func TestListLargerThanTheShare(t *testing.T) {
+	run(t, func(c *Config) { c.Limits.AnswerBytes = 100_000 }, func(w *world) {
+		defer w.hangUpAll()
+		names, list := w.addChildren("/dir"), read("/dir", false)
+		w.admin(&op.Create{Path: "/value", Data: make([]byte, 200_000)})
+		for range 20 {
+			w.connect().Write(frame(jute.OpGetChildren, list))
+		}
+		synctest.Wait()
+		w.expectNoWait(jute.OpGetChildren2, list)
+		w.expectNoWait(jute.OpGetData, read("/value", false))
+
+		c := w.connect()
+		plain, _ := c.call(jute.OK, jute.OpGetChildren, list)
+		if got := plain.Body.Strings(); !slices.Equal(got, names) {
+			w.Errorf("getChildren has %d names, want the %d that were created", len(got), len(names))
+		}
+		batch, _ := c.call(jute.OK, jute.OpMultiRead, multi(jute.OpGetChildren, list, read("/", false)))
+		nextInMulti(batch.Body)
+		if got := batch.Body.Strings(); !slices.Equal(got, names) {
+			w.Errorf("the multiRead has %d names, want the %d that were created", len(got), len(names))
+		}
+
+		c.call(jute.BadArguments, jute.OpMultiRead, multi(jute.OpGetChildren, list, list))
+	})
+}
+
+// The length of a frame is a signed number of 32 bits.
+func TestListLargerThanAFrame(t *testing.T) {
+	run(t, nil, func(w *world) {
+		w.connect()
+		for size, fits := range map[int]bool{math.MaxInt32 - 1: true, math.MaxInt32: false} {
+			if err := w.server.connected()[0].checkSize(&reading{size: size, largest: size}); (err == nil) != fits {
+				w.Errorf("checkSize of a list of %d bytes = %v, want it to fit: %t", size, err, fits)
+			}
 		}
 	})
 }
