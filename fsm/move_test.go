@@ -30,6 +30,23 @@ func importedNodes() []*StoredNode {
 	}
 }
 
+func TestNodesOfAPackedTree(t *testing.T) {
+	nodesWith := func(threshold int) (all []StoredNode, packed int) {
+		packFrom(t, threshold)
+		_, m := history(3, 400)
+		m = revive(t, m)
+		for n := range m.Nodes() {
+			all = append(all, *n)
+		}
+		return all, m.nodes.packed
+	}
+
+	want, _ := nodesWith(never)
+	if got, packed := nodesWith(0); packed == 0 || !reflect.DeepEqual(got, want) {
+		t.Errorf("with %d packed nodes, Nodes() = %+v, want %+v", packed, got, want)
+	}
+}
+
 func TestImport(t *testing.T) {
 	imported, err := Import(1<<56, importedSessions, slices.Values(importedNodes()), atOnce{})
 	if err != nil {

@@ -64,10 +64,17 @@ func (r *Reader) Start(magic string) error {
 	return unexpectedEOF(err)
 }
 
-// AtEnd reports whether the stream has nothing more.
-func (r *Reader) AtEnd() bool {
-	_, err := r.in.Peek(1)
-	return err == io.EOF
+// End returns nil if the stream has nothing more. It passes on the error of the source, which may
+// verify a checksum only at its end.
+func (r *Reader) End() error {
+	switch _, err := r.in.Peek(1); err {
+	case io.EOF:
+		return nil
+	case nil:
+		return errors.New("data after the end")
+	default:
+		return err
+	}
 }
 
 // Next returns a record, which is valid until the next call of any method.
