@@ -130,7 +130,7 @@ func NewReplica(opt Options) (*Replica, error) {
 	opt.Config.ReadLog = opt.Disk.Entries
 	opt.Config.OnReplayed = r.storeHistory
 	opt.Config.Publish = func(p Published) {
-		r.setStale(p.Stale) // first, so that the reader of a current view isn't sent away
+		r.updateStale(&p) // first, so that the reader of a current view isn't sent away
 		r.pub.Store(&p)
 	}
 	if o := opt.Observe; o != nil {

@@ -50,13 +50,31 @@ func (r *Replica) watchForStall(ctx context.Context) {
 			return
 		case <-tick:
 		}
-		now, p := r.opt.Now().Mono, r.pub.Load()
-		late := p.Stale == nil && p.CurrentUntil != 0 && now > p.CurrentUntil && now-p.CurrentUntil > uint64(stallCheck.Milliseconds())
-		switch {
-		case late && p.Serving:
-			r.setStale(errStalled)
-		case late: // after a start, a long log keeps a healthy driver busy
-			r.setStale(errApplying)
+		if why := r.overdue(r.pub.Load()); why != nil {
+			r.setStale(why)
 		}
 	}
+}
+
+// overdue returns an error if the core should have replaced p by now.
+func (r *Replica) overdue(p *Published) *op.Error {
+	now := r.opt.Now().Mono
+	late := p.Stale == nil && p.CurrentUntil != 0 && now > p.CurrentUntil && now-p.CurrentUntil > uint64(stallCheck.Milliseconds())
+	switch {
+	case !late:
+		return nil
+	case p.Serving:
+		return errStalled
+	}
+	return errApplying // after a start, a long log keeps a healthy driver busy
+}
+
+// updateStale takes the core's verdict. The core's clock stands still while it replays its log, so
+// a member that is stale stays so if the verdict is already overdue.
+func (r *Replica) updateStale(p *Published) {
+	why := p.Stale
+	if was, _ := r.Stale(); why == nil && was != nil {
+		why = r.overdue(p)
+	}
+	r.setStale(why)
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"math"
 	"testing"
 	"testing/synctest"
 
@@ -26,6 +27,18 @@ func TestStalledMemberIsStale(t *testing.T) {
 			why, _ = r.Stale()
 			if why != want {
 				t.Errorf("serving: %v; the reason is %v", serving, why)
+			}
+
+			r.updateStale(&p) // as during a replay, in which the core's clock stands still
+			why, _ = r.Stale()
+			if why != want {
+				t.Errorf("serving=%t: Stale() = %v after an overdue verdict, want %v", serving, why, want)
+			}
+			p.CurrentUntil = math.MaxUint64
+			r.updateStale(&p)
+			why, _ = r.Stale()
+			if why != nil {
+				t.Errorf("serving=%t: Stale() = %v after a current verdict, want nil", serving, why)
 			}
 		})
 	}
