@@ -37,6 +37,7 @@ type Follower struct {
 	placed  op.Zxid   // the attempt whose fence is durable
 	sent    time.Time // the last report
 	failed  bool      // the last request
+	passed  bool      // the last step has sent a report with all that it should have, and the cluster has taken it
 	whole   time.Time // when the cluster last got all records of the log
 }
 
@@ -64,7 +65,7 @@ func (f *Follower) Run(ctx context.Context) error {
 			trouble = err.Error()
 			f.Note("%s; trying again", trouble)
 		case err != nil:
-		case trouble != "":
+		case trouble != "" && f.passed: // a cluster without room still answers the steps that only ask
 			trouble = ""
 			f.Note("following again")
 		case busy:
@@ -100,6 +101,7 @@ func refusal(err error) error {
 
 // Step does what the latest description of the standby calls for, and gets the next one. It reports whether more is to do at once.
 func (f *Follower) Step(ctx context.Context, now time.Time) (busy bool, err error) {
+	f.passed = false
 	if f.standby == nil {
 		return true, f.begin(ctx)
 	}
@@ -133,6 +135,7 @@ func (f *Follower) Step(ctx context.Context, now time.Time) (busy bool, err erro
 	if next == nil && err == nil {
 		f.sent = now
 		next, err = f.Cluster.Replay(ctx, r)
+		f.passed = err == nil && !f.failed
 	}
 	f.failed = err != nil
 	if err != nil {

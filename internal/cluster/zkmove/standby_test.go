@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
@@ -699,6 +700,45 @@ func TestFollowerSkipsWhatOthersHaveDelivered(t *testing.T) {
 	a.running, b.running = false, false
 	x.open()
 	x.expect(x.settle(a, b), op.StandbyOpen, "")
+}
+
+// crowded is a cluster that refuses reports until some time: all, or only those with changes.
+type crowded struct {
+	*trial
+	until time.Time
+	all   bool
+}
+
+func (c crowded) Replay(ctx context.Context, r *op.Replay) (*op.Standby, error) {
+	if time.Now().Before(c.until) && (c.all || len(r.Changes) > 0) {
+		return nil, &op.Error{Code: op.NoSpace}
+	}
+	return c.trial.Replay(ctx, r)
+}
+
+func TestFollowerReportsLastingTroubleOnce(t *testing.T) {
+	for _, c := range []struct {
+		records int
+		all     bool
+	}{{0, true}, {5, true}, {5, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			x := newTrial(t, 1)
+			x.write(c.records)
+			var notes []string
+			f := &Follower{
+				Voter: x.servers[0].Voter, Cluster: crowded{x, time.Now().Add(5 * time.Second), c.all},
+				Running: func() (bool, error) { return true, nil },
+				Note:    func(format string, _ ...any) { notes = append(notes, format) },
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			f.Run(ctx)
+
+			if want := []string{"following server %d from zxid %s", "%s; trying again", "following again"}; !slices.Equal(notes, want) {
+				t.Errorf("%+v: the notes are %q, want %q", c, notes, want)
+			}
+		})
+	}
 }
 
 func TestStandbyWithUndeliverableRecordIsNotReady(t *testing.T) {
