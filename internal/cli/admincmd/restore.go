@@ -46,17 +46,27 @@ if this machine's clock is right. See ` + manual.Ref("docs/backup.md") + `.`,
 			if err := cfg.Load(c.Flags(), os.LookupEnv); err != nil {
 				return command.ConfigError(c, err)
 			}
+
+			disk := storage.Options{Dir: cfg.DataDir, SegmentBytes: cfg.SegmentBytes}
+			if err := storage.CheckEmpty(disk); err != nil { // first, because the backup may take minutes to load
+				return backupError(c, "restore the backup", err)
+			}
+
 			m, info, err := loadBackup(g, c, args[0])
 			if err == nil {
 				g.Progress("writing %s", cfg.DataDir)
 				err = backup.Restore(m, info, backup.Target{
-					Disk: storage.Options{Dir: cfg.DataDir, SegmentBytes: cfg.SegmentBytes},
-					Name: cfg.Name, Members: cfg.Members(), Now: time.Now(), Above: op.Zxid(above),
+					Disk: disk, Name: cfg.Name, Members: cfg.Members(), Now: time.Now(), Above: op.Zxid(above),
 				})
 			}
 			g.EndProgress()
 			if err != nil {
 				return backupError(c, "restore the backup", err)
+			}
+
+			// A member without room still serves reads and deletions, so the restore is of use.
+			if s := findShortage(c.Context(), cfg, cfg.File, m.Size()); s != nil {
+				g.Warn("%s", s)
 			}
 			fmt.Fprintf(io.Out, "restored %s\nzxids continue above %d\n", backupSummary(info), m.Floor())
 			if !info.Imported { // which has no cluster

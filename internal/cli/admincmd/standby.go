@@ -17,6 +17,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cluster/zkmove"
+	"github.com/coord-kv/coord/internal/protocol/budget"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
@@ -124,8 +125,9 @@ func newOpen(g *command.Globals) *cobra.Command {
 ZooKeeper's voters has stopped, is fenced, and has delivered its log. Stop all servers at once, or the leader last, because an
 election ends the standby. You can start the command just before that. It needs an administrator.
 
---check only shows whether ZooKeeper may be stopped. That includes whether the member that you ask can serve ZooKeeper's
-clients, so ask each one. With ZOO_CFG, it also compares that member's addresses and logins with those of the server.
+--check only shows whether ZooKeeper may be stopped. That includes whether the members have room for the data, and whether
+the one that you ask can serve ZooKeeper's clients, so ask each one.
+With ZOO_CFG, it also compares that member's addresses and logins with those of the server.
 
 The exit code is 0 if the cluster is open, and 4 if it isn't and the attempt is cancelled: start ZooKeeper then. After any
 other code, run the command again.`,
@@ -165,7 +167,9 @@ func (f *openFlags) obstacle(s *op.Standby) string {
 
 // checkReady returns an error unless ZooKeeper may be stopped. args may have a zoo.cfg.
 func (f *openFlags) checkReady(ctx context.Context, c standbyClient, args []string) error {
-	s, err := c.await(ctx, f.Within, func(s *op.Standby) bool { return f.obstacle(s) == "" || s.State == op.StandbyEnded })
+	s, err := c.await(ctx, f.Within, func(s *op.Standby) bool {
+		return f.obstacle(s) == "" || s.State == op.StandbyEnded || errors.Is(c.checkRoom(ctx), errNoRoom)
+	})
 	if err == nil && s != nil && f.obstacle(s) == "" {
 		const reportTime = 3 * time.Second // a majority makes the standby ready, and the other followers may have just started
 		s, err = c.await(ctx, min(f.Within, reportTime), func(s *op.Standby) bool { return !slices.ContainsFunc(s.Servers, isUnfollowed) })
@@ -175,6 +179,10 @@ func (f *openFlags) checkReady(ctx context.Context, c standbyClient, args []stri
 		return err
 	case s == nil:
 		return &command.Error{Code: command.ExitOther, Err: errors.New("this cluster is no standby of ZooKeeper, or has opened"), Next: "coord status"}
+	}
+	// This comes first, because a full cluster refuses the reports, as if no follower were running.
+	if err := c.checkRoom(ctx); err != nil && s.State != op.StandbyEnded {
+		return err
 	}
 	if why := f.obstacle(s); why != "" {
 		printStandby(c.Invocation, s)
@@ -200,6 +208,26 @@ func (f *openFlags) checkReady(ctx context.Context, c standbyClient, args []stri
 	}
 	printStandby(c.Invocation, s)
 	return nil
+}
+
+var errNoRoom = errors.New("the standby has no room")
+
+// checkRoom returns an error if the running members have no memory for more data.
+func (c standbyClient) checkRoom(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	s, _, err := coord.Ask(ctx, c.Client, spec.ShowCluster, &spec.None{})
+	if err != nil || condition.OfMemory(s.MemoryUsed, s.MemoryLimit) != condition.MemoryFull {
+		return err
+	}
+
+	return &command.Error{
+		Code: command.ExitConflict,
+		Err: fmt.Errorf("%w: the data takes %s, and max-data of its smallest member is %s",
+			errNoRoom, phrase.Mebibytes(s.MemoryUsed), phrase.Mebibytes(s.MemoryLimit)),
+		Next: "keep ZooKeeper running; give each member " + phrase.Mebibytes(budget.MemoryFor(s.MemoryUsed)) +
+			" of memory, raise max-data if you have set it, and restart the members",
+	}
 }
 
 func isUnfollowed(s op.StandbyServer) bool { return s.State == op.ServerUnfollowed }

@@ -140,6 +140,7 @@ func (f *stepFlags) take(ctx context.Context, a *command.Invocation, word string
 	f.In, f.Out = a.Cmd.InOrStdin(), a.IO.Out
 	f.Options = func() (host.Options, error) { return memberOptions(f.CoordFile) }
 	f.Member = func(ctx context.Context) (bool, plan.Opening) { return askMember(ctx, a) }
+	f.CheckRoom = func() error { return standbyClient{a}.checkRoom(ctx) }
 	failure := f.Take(step)
 	if !report {
 		return failure

@@ -58,7 +58,8 @@ SOURCE can also be the addresses of a running ensemble, each HOST:PORT. Nothing 
 ephemeral nodes are left out, and containers and TTL nodes become persistent.
 
 --check leaves no file, and works while ZooKeeper runs. The exit code is 1 if coord can't hold the data, if BACKUP can't be
-written, or if the member of --member-config lacks an address or a kind of login that ZooKeeper's clients use.`,
+written, or if the member of --member-config lacks an address or a kind of login that ZooKeeper's clients use, or the memory
+for the data. That memory is the lowest limit of this command and of systemd's unit coord, so run it on the member's machine.`,
 		Example: `  coord zookeeper import --check /etc/zookeeper/conf/zoo.cfg --member-config /etc/coord.yaml
   coord zookeeper import zk1/data zk2/data zk3/data zookeeper.backup
   coord zookeeper import zk1:2181,zk2:2181 zookeeper.backup --digest-file super.txt`,
@@ -75,7 +76,7 @@ written, or if the member of --member-config lacks an address or a kind of login
 	flags := c.Flags()
 	flags.BoolVar(&f.Running, "check", false, "only report; BACKUP may be left out")
 	flags.BoolVar(&f.standby, "standby", false, "read the running voter whose zoo.cfg is SOURCE, for a cluster that follows ZooKeeper until coord zookeeper open")
-	command.FileVar(flags, &f.member, "member-config", "", "", "configuration file of the member that takes over this server's clients, to compare with zoo.cfg and the ACLs")
+	command.FileVar(flags, &f.member, "member-config", "", "", "configuration file of the member that takes over this server's clients, to compare with zoo.cfg, the ACLs and the size of the data")
 	command.FileVar(flags, &f.logDir, "log-dir", "", "", "ZooKeeper's dataLogDir (default: the one in zoo.cfg, or dataDir)")
 	flags.BoolVar(&f.SnapshotOnly, "snapshot-only", false, "leave out the logs, and with them the latest writes")
 	flags.BoolVar(&f.IgnoreDigest, "ignore-digest", false, "accept a tree that doesn't have ZooKeeper's digest, or that a record contradicts")
@@ -107,9 +108,9 @@ func (f *importFlags) run(ctx context.Context, a *command.Invocation, args []str
 	if err != nil {
 		return err
 	}
+	cfg := config.New()
 	if f.member != "" {
-		cfg, err := config.CheckFile(f.member)
-		if err != nil {
+		if cfg, err = config.CheckFile(f.member); err != nil {
 			return command.ConfigError(a.Cmd, err)
 		}
 		f.Successor = zkmove.Successor{}
@@ -127,6 +128,9 @@ func (f *importFlags) run(ctx context.Context, a *command.Invocation, args []str
 	defer debug.SetGCPercent(debug.SetGCPercent(25))
 	f.Progress = a.Progress
 	m, report, err := zkmove.Import(ctx, source, f.Options)
+	if err == nil {
+		err = f.checkRoom(ctx, cfg, report)
+	}
 	if err == nil {
 		a.Progress("writing the backup")
 		write := func(w io.Writer) error {
@@ -154,6 +158,19 @@ func (f *importFlags) run(ctx context.Context, a *command.Invocation, args []str
 		a.Note("saved %s; next: coord restore %[1]s", command.Pasteable(file))
 	}
 	return err
+}
+
+// checkRoom compares the data with the memory of a member on this machine. Without --member-config
+// it only warns, because the members may run elsewhere.
+func (f *importFlags) checkRoom(ctx context.Context, cfg *config.Config, r *zkmove.Report) error {
+	switch s := findShortage(ctx, cfg, f.member, r.Size); {
+	case s == nil:
+	case s.full && f.member != "":
+		return &zkmove.Error{Why: s.why, Next: s.next}
+	default:
+		r.Findings = append(r.Findings, zkmove.Finding{Kind: zkmove.Warning, Text: s.String()})
+	}
+	return nil
 }
 
 // isZooKeeper reports whether a name is that of a directory or a zoo.cfg.
@@ -283,6 +300,9 @@ func printMove(a *command.Invocation, did string, r *zkmove.Report, took time.Du
 	}
 	if r.ShortestTimeout > 0 {
 		a.Out.Line("shortest session timeout: %s", r.ShortestTimeout)
+	}
+	if r.Size > 0 {
+		a.Out.Line("size in coord: %s; give each member %s of memory", phrase.Mebibytes(r.Size), phrase.Mebibytes(r.Memory))
 	}
 	for _, f := range r.Findings {
 		a.Out.Line("%s: %s", f.Kind, command.OneLine(f.Text))

@@ -21,9 +21,8 @@ const RestoredIndex = 1
 // missing.
 func Restore(o Options, id Identity, zxid uint64, digest [16]byte, state io.WriterTo) error {
 	o = o.withDefaults()
-	files, _ := o.FS.List(o.Dir) // prepareDir reports errors, with advice
-	if slices.ContainsFunc(files, func(i vfs.Info) bool { return !isSystemFile(i) }) {
-		return refuseRestore(o, files)
+	if err := CheckEmpty(o); err != nil {
+		return err
 	}
 	if err := prepareDir(o.FS, o.Dir, o.Logger); err != nil {
 		return err
@@ -49,6 +48,16 @@ func Restore(o Options, id Identity, zxid uint64, digest [16]byte, state io.Writ
 		return err
 	}
 	return errors.Join(s.fs.Remove(s.path(restoringName)), s.fs.SyncDir(s.dir))
+}
+
+// CheckEmpty returns the error with which Restore would refuse a directory that has files.
+func CheckEmpty(o Options) error {
+	o = o.withDefaults()
+	files, _ := o.FS.List(o.Dir) // prepareDir reports errors, with advice
+	if slices.ContainsFunc(files, func(i vfs.Info) bool { return !isSystemFile(i) }) {
+		return refuseRestore(o, files)
+	}
+	return nil
 }
 
 // refuseRestore explains why a directory with these files can't take a restore. A member that waits for its cluster calls its

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/protocol/budget"
 	"github.com/coord-kv/coord/internal/protocol/certid"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
@@ -126,6 +127,9 @@ func (j *job) convert() (*fsm.Machine, error) {
 			return nil, err
 		}
 	}
+
+	j.report.Size, _ = m.Memory() // unlike Size, this is the count of the state version after a restore
+	j.report.Memory = budget.MemoryFor(j.report.Size)
 	return m, nil
 }
 

@@ -35,6 +35,10 @@ type Report struct {
 	Sessions int       `json:"sessions"`
 	Findings []Finding `json:"findings"`
 
+	// Only of an import:
+	Size   int64 `json:"state_bytes,omitempty"`  // as max-data counts it
+	Memory int64 `json:"memory_bytes,omitempty"` // that a member should have for that
+
 	ShortestTimeout time.Duration `json:"-"`                        // of the sessions; 0 without any
 	DigestMatches   bool          `json:"digest_matches,omitempty"` // ZooKeeper's digest has proved the imported tree
 }

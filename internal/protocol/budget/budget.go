@@ -83,6 +83,10 @@ func dataOf(memory int64) int64 {
 	return max((memory-128*mib)*4/9, memory/8)
 }
 
+// MemoryFor returns the memory to advise for data of that size, in whole mebibytes. The data then
+// stays below four fifths of its part, from which on the member warns.
+func MemoryFor(data int64) int64 { return max((data*3*5/4/mib+1)*mib, 512*mib) }
+
 // MaxData returns Data, or 0 for no limit.
 func (b Budget) MaxData() int64 {
 	if b.Data == dataOf(Unknown) {

@@ -30,7 +30,7 @@ func (h *Host) Do(a plan.Action) error {
 	case plan.AwaitCoord:
 		return h.await("coord")
 	case plan.AwaitQuorum:
-		return h.atMember(command{"coord", "stat", "/", "--timeout", h.StartTime.String()}).quiet()
+		return firstError(h.atMember(command{"coord", "stat", "/", "--timeout", h.StartTime.String()}).quiet, h.CheckRoom)
 	case plan.AwaitReady:
 		return h.show(h.opening("--check", h.ZooCfg, "--wait", h.StartTime.String()), nil)
 	case plan.Halt:
@@ -56,15 +56,19 @@ func (h *Host) Do(a plan.Action) error {
 
 // await waits until a service serves. ZooKeeper's leader may never do so, but its followers show whether it has a quorum.
 func (h *Host) await(service string) error {
-	for end := time.Now().Add(h.StartTime); ; time.Sleep(100 * time.Millisecond) {
+	for end, tries := time.Now().Add(h.StartTime), 0; ; tries++ {
 		s, err := zkmove.Ask(context.Background(), h.ClientPort, h.TLS)
+		late := time.Now().After(end)
+		mayLead := service == "zookeeper" && (tries%10 == 0 || late) // the kernel's list of sockets is slow to read
+
 		switch {
-		case s.Name == service || (service == "zookeeper" && h.leads()):
+		case s.Name == service || (mayLead && h.leads()):
 			return nil
-		case time.Now().After(end):
+		case late:
 			return fmt.Errorf("%s doesn't serve at %s after START_TIME: %w\nnext: read the log of %[1]s",
 				service, h.ClientPort, cmp.Or(err, errors.New(s.Name+" serves there")))
 		}
+		time.Sleep(100 * time.Millisecond)
 	}
 }
 

@@ -51,6 +51,8 @@ type Host struct {
 	Options func() (Options, error)
 	// Member asks the member that runs here.
 	Member func(context.Context) (ready bool, _ plan.Opening)
+	// CheckRoom returns an error if that member refuses writes for lack of memory.
+	CheckRoom func() error
 
 	In   io.Reader    // the backup that a step gets
 	Out  io.Writer    // the backup that a step gives

@@ -131,7 +131,7 @@ func (v *Verdict) repairs() string {
 	return strings.Join(all, ", ")
 }
 
-// Progress returns a line for the operator about a step that changes what may serve, or "". It is the last line if the script is killed.
+// Progress returns a line for the operator about a step that changes what may serve, or "". It has the last advice if the script is killed.
 func (d Decision) Progress(servers []string, again string) string {
 	text := map[Action]string{
 		StopZooKeeper: "stopping ZooKeeper", Open: "stopping ZooKeeper, and opening coord", StartZooKeeper: "starting ZooKeeper",
