@@ -126,17 +126,22 @@ start() {
 # only if a majority remains, because nothing serves otherwise. So a step has its limit only once
 # a majority is done, and from then on it gets START_TIME at least.
 await() {
-  local majority=$((${#SERVERS[@]} / 2 + 1)) began=$SECONDS since='' told='' job server code busy alive
+  local majority=$((${#SERVERS[@]} / 2 + 1)) began=$SECONDS since='' told='' shown=$SECONDS job server code busy alive slow
   seconds=$(limit "$step")
   while [ $signals = "$heeded" ]; do
-    busy=0 alive=0
+    busy=0 alive=0 slow=''
     for server in $up; do alive=$((alive + 1)); done
     for job in $jobs; do
-      if kill -0 "${job%%:*}" 2>/dev/null; then busy=$((busy + 1)) && continue; fi
+      if kill -0 "${job%%:*}" 2>/dev/null; then busy=$((busy + 1)) slow+=" ${job#*:}" && continue; fi
       outcome "${job#*:}"
       if [ "$code" = 255 ] || [[ $code != 0 && -n $1 ]]; then alive=$((alive - 1)); fi
     done
     [ $busy != 0 ] || break
+
+    if [ $((SECONDS - shown)) -ge 15 ]; then
+      shown=$SECONDS
+      echo "move.sh: after $((SECONDS - began)) s, still $(activity "$slow")" >&2 || true
+    fi
 
     # A look has its limit in any case, so that a second run or Ctrl-C comes to an end.
     if [ $((alive - busy)) -ge $majority ] || [ $alive -lt $majority ] || [ -n "$looking" ]; then
@@ -157,6 +162,23 @@ await() {
   case $step in "report check-move:"* | "report check-back:"*) trial=$((SECONDS - began)) ;; esac
 }
 
+# activity SERVERS says what these servers are doing. Each name follows a space.
+activity() {
+  local tried=${trial:+; the check took $trial s}
+  case $step in
+  "take give-"*) echo "copying the backup from$1; $(received "${1# }") so far" ;;
+  "report check-"*) echo "checking on$1" ;;
+  "report import"*) echo "importing on$1$tried" ;;
+  "report export:"*) echo "exporting on$1$tried" ;;
+  "report await-zookeeper:"*) echo "waiting until ZooKeeper serves on$1" ;;
+  "report await-"*) echo "waiting for coord on$1" ;;
+  *) echo "waiting for$1" ;;
+  esac
+}
+
+# received SERVER prints the size of the output of the server's job.
+received() { echo "$(($(wc -c <"$tmp/$round.$1.out") >> 20)) MiB"; }
+
 # outcome SERVER sets code to the exit code of the server's job.
 outcome() { read -r code 2>/dev/null <"$tmp/$round.$1.code" || code=1; }
 
@@ -170,6 +192,18 @@ collect() {
     server=${job#*:}
     [ $signals = "$heeded" ] || break
     if kill -0 "${job%%:*}" 2>/dev/null; then code=late; else outcome "$server"; fi
+
+    # A backup is renamed, so this machine has one copy at a time, in a check as in the way back.
+    # It must leave room for the reports, without which the run couldn't start a service again.
+    if [[ $step = "take give-"* ]]; then
+      if ! head -c 1048576 /dev/urandom 2>/dev/null >"$tmp/spare.out"; then
+        echo "move.sh: ${tmp%/*} on this machine is full after $(received "$server") of the backup;" \
+          "make room there, or set TMPDIR to another directory" >&2 || true
+        continue
+      fi
+      if [ $code = 0 ]; then mv -f "$tmp/$round.$server.out" "$1" || true; continue; fi
+    fi
+
     if [ $code = 0 ]; then cat "$tmp/$round.$server.out" >>"$1" || true; continue; fi
     if [ $code = 255 ]; then
       echo "move.sh: $server can't be reached: $(tail -n 1 "$tmp/$round.$server.err")" >&2 || true
@@ -182,6 +216,7 @@ collect() {
     fi
     if [ $code = 255 ] || [ -n "${2:-}" ]; then up=" $up " up=${up/ $server / }; fi
   done
+  rm -f "$tmp"/*.out || true
   jobs='' round=$((round + 1))
 }
 

@@ -87,3 +87,22 @@ func TestScriptTimeLimits(t *testing.T) {
 		})
 	}
 }
+
+func TestScriptShowsProgress(t *testing.T) {
+	s := &localSite{t: t, dir: t.TempDir()}
+	must(t, os.CopyFS(s.dir, os.DirFS("../../../deploy/zookeeper")))
+	s.add("site.sh", timedSettings)
+	s.add("round.0", "take a give-live:30\nreport a check-back:10\nreport b check-back:30\nnext")
+	s.add("round.1", "report a export:30\nreport b export:30\nnext")
+	s.add("round.2", "report a await-zookeeper:10\nnext")
+	s.add("round.9", "end 0 done")
+
+	const want = `move.sh: after 20 s, still copying the backup from a; 0 MiB so far
+move.sh: after 20 s, still checking on b
+move.sh: after 20 s, still exporting on a b; the check took 30 s
+`
+	out, _ := s.shell("bash move.sh back")
+	if got := strings.Join(regexp.MustCompile(`.*after 20 s.*\n`).FindAllString(out, -1), ""); got != want || strings.Contains(out, "ZooKeeper") {
+		t.Errorf("move.sh prints:\n%s\nwant these lines, and none about the short wait:\n%s", out, want)
+	}
+}
