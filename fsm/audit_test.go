@@ -238,7 +238,9 @@ func auditPacked(t *testing.T, s *state, p treeNode) (packed int) {
 	if p.node.dir() == nil {
 		return 0
 	}
+	var nameBytes int64
 	for name, value := range p.node.dir().names.All() {
+		nameBytes += int64(len(name))
 		path := op.Join(p.path, name)
 		if _, inTable := s.nodes.table.Get(path); inTable == (value != "") {
 			t.Errorf("%s has the value %q, and is in the table: %t; want exactly one of both", path, value, inTable)
@@ -246,6 +248,9 @@ func auditPacked(t *testing.T, s *state, p treeNode) (packed int) {
 		if value != "" {
 			packed++
 		}
+	}
+	if have := s.ChildNameBytes(p.path); have != nameBytes {
+		t.Errorf("ChildNameBytes(%s) = %d, want the recount %d", p.path, have, nameBytes)
 	}
 	if have := p.node.dir().packed; have != packed {
 		t.Errorf("%s counts %d packed children, want the recount %d", p.path, have, packed)

@@ -189,6 +189,7 @@ func (l *loader) linkChild(name, value string) {
 		parent.node.newDir(l.m.version)
 		l.nodes.Add(parent.node)
 	}
+	parent.node.dir().nameBytes += int64(len(name))
 }
 
 // addToSequence adds a linked child to the index of its parent's sequence nodes, if it is one.

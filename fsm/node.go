@@ -41,14 +41,15 @@ type nodeExtra struct {
 // dir has the fields of a node that has or had children. It may be changed in place only in the version that created
 // it.
 type dir struct {
-	stamp    uint64
-	creates  uint64  // number of children ever created: the cversion that ZooKeeper stores, and the next sequence number
-	pzxid    op.Zxid // of the last creation or deletion of a child
-	names    tree.Names
-	packed   int            // number of names that have a packed node
-	nodes    int64          // number of nodes in the subtree, including this one
-	bytes    int64          // size of their data
-	sequence *sequenceNodes // nil if there are none
+	stamp     uint64
+	creates   uint64  // number of children ever created: the cversion that ZooKeeper stores, and the next sequence number
+	pzxid     op.Zxid // of the last creation or deletion of a child
+	names     tree.Names
+	nameBytes int64          // sum of the lengths of names
+	packed    int            // number of names that have a packed node
+	nodes     int64          // number of nodes in the subtree, including this one
+	bytes     int64          // size of their data
+	sequence  *sequenceNodes // nil if there are none
 }
 
 var (

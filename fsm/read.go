@@ -209,6 +209,14 @@ func (s *state) ChildNames(dir string) iter.Seq[string] {
 	return func(func(string) bool) {}
 }
 
+// ChildNameBytes returns the sum of the lengths of ChildNames, in constant time.
+func (s *state) ChildNameBytes(dir string) int64 {
+	if n, ok := s.nodes.Get(dir); ok && n.dir() != nil {
+		return n.dir().nameBytes
+	}
+	return 0
+}
+
 func (s *state) child(x *op.Children, name string, auth []op.Identity) op.Node {
 	dir := x.Path
 	if dir == "" {

@@ -105,6 +105,7 @@ func (m *machine) linkChild(path string, n *node, creates uint64) {
 	d.creates += creates
 	d.pzxid = m.zxid
 	m.storeNode(d, n)
+	d.nameBytes += int64(len(op.Base(path)))
 	d.sequence = d.sequence.with(&m.epoch, path, n)
 	m.addToDigest(dir, p)
 	nodes, bytes := n.subtreeSize()
@@ -124,6 +125,7 @@ func (m *machine) unlinkChild(path string, n *node) {
 		p.rare.touched = m.calendar.at(m.age)
 	}
 	d.names, _ = d.names.Delete(&m.epoch, op.Base(path))
+	d.nameBytes -= int64(len(op.Base(path)))
 	d.sequence = d.sequence.without(&m.epoch, path, n)
 	m.addToDigest(dir, p)
 	nodes, bytes := n.subtreeSize()

@@ -130,13 +130,14 @@ func TestListLargerThanTheShare(t *testing.T) {
 		if got := plain.Body.Strings(); !slices.Equal(got, names) {
 			w.Errorf("getChildren has %d names, want the %d that were created", len(got), len(names))
 		}
-		batch, _ := c.call(jute.OK, jute.OpMultiRead, multi(jute.OpGetChildren, list, read("/", false)))
+		batch, _ := c.call(jute.OK, jute.OpMultiRead, multi(jute.OpGetChildren, list, list))
 		nextInMulti(batch.Body)
 		if got := batch.Body.Strings(); !slices.Equal(got, names) {
 			w.Errorf("the multiRead has %d names, want the %d that were created", len(got), len(names))
 		}
 
-		c.call(jute.BadArguments, jute.OpMultiRead, multi(jute.OpGetChildren, list, list))
+		w.admin(&op.Create{Path: "/small", Data: make([]byte, minSplice-1)}) // which is copied
+		c.call(jute.BadArguments, jute.OpMultiRead, multi(jute.OpGetData, slices.Repeat([][]byte{read("/small", false)}, 4)...))
 	})
 }
 
@@ -145,7 +146,7 @@ func TestListLargerThanAFrame(t *testing.T) {
 	run(t, nil, func(w *world) {
 		w.connect()
 		for size, fits := range map[int]bool{math.MaxInt32 - 1: true, math.MaxInt32: false} {
-			if err := w.server.connected()[0].checkSize(&reading{size: size, largest: size}); (err == nil) != fits {
+			if err := w.server.connected()[0].checkSize(&reading{size: size, spliced: size}); (err == nil) != fits {
 				w.Errorf("checkSize of a list of %d bytes = %v, want it to fit: %t", size, err, fits)
 			}
 		}
