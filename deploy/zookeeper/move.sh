@@ -89,19 +89,26 @@ limit() {
 
 up=${SERVERS[*]} # a server that is lost isn't asked again, because the wait would lengthen the pause
 jobs='' step='' looking='' round=0 signals=0 heeded=0 ending="has failed" last=''
-tmp=$(mktemp -d)
-: >"$tmp/run"
+run='' overflows=0 make_room="make room there, or set TMPDIR to another directory"
+
+# See check_room for the reserve. It is random, because a file system may compress.
+if ! tmp=$(mktemp -d) || ! head -c 524288 /dev/urandom >"$tmp/reserve"; then
+  [ -z "$tmp" ] || rm -rf "$tmp"
+  echo "move.sh has failed: it can't write to ${TMPDIR:-/tmp} on this machine; nothing has changed; $make_room, and run: $again" >&2
+  exit 1
+fi
 
 finish() {
   local code=$?
   rm -rf "$tmp" || true # a late job may still write there
+  [ $overflows = 0 ] || [ $code = 0 ] || last="${last:-move.sh has failed: no server is known to serve; next: $again}; but ${tmp%/*} on this machine was full, so first $make_room"
   echo "${last:-move.sh $ending: no server has decided how to go on; read the lines above, check site.sh, ssh, and that all servers have this release of coord, and run: $again}" >&2 || true
   exit $code
 }
 
 interrupt() {
   trap '' INT TERM HUP PIPE
-  signals=1 ending="was interrupted"
+  signals=$((signals + 1)) ending="was interrupted"
 }
 
 trap finish EXIT
@@ -166,7 +173,7 @@ await() {
 activity() {
   local tried=${trial:+; the check took $trial s}
   case $step in
-  "take give-"*) echo "copying the backup from$1; $(received "${1# }") so far" ;;
+  "take give-"*) echo "copying the backup from$1; $(($(wc -c <"$tmp/$round.${1# }.out") >> 20)) MiB so far" ;;
   "report check-"*) echo "checking on$1" ;;
   "report import"*) echo "importing on$1$tried" ;;
   "report export:"*) echo "exporting on$1$tried" ;;
@@ -176,8 +183,17 @@ activity() {
   esac
 }
 
-# received SERVER prints the size of the output of the server's job.
-received() { echo "$(($(wc -c <"$tmp/$round.$1.out") >> 20)) MiB"; }
+# check_room interrupts the run if the temporary directory is full. Outputs may be cut short then,
+# and the servers would seem lost just when nothing serves. The room of the reserve is enough for
+# the reports with which the run starts a service again.
+check_room() {
+  if { printf '%262144s' '' >"$tmp/$round.spare"; } 2>/dev/null; then return; fi
+
+  echo "move.sh: ${tmp%/*} on this machine is full" >&2 || true
+  rm -f "$tmp/reserve" "$tmp/input" || true
+  overflows=$((overflows + 1)) signals=$((signals + 1))
+  [ $overflows -lt 3 ] || exit 1
+}
 
 # outcome SERVER sets code to the exit code of the server's job.
 outcome() { read -r code 2>/dev/null <"$tmp/$round.$1.code" || code=1; }
@@ -186,24 +202,17 @@ outcome() { read -r code 2>/dev/null <"$tmp/$round.$1.code" || code=1; }
 # or with LOSE if its job fails. A signal leaves the jobs behind, because Ctrl-C ends ssh, but not the step.
 collect() {
   local job server code line seconds
-  : >"$1"
-  [ -z "$jobs" ] || await "${2:-}"
+  : >"$1" || true
+  if [ -n "$jobs" ]; then
+    await "${2:-}"
+    check_room
+  fi
   for job in $jobs; do
     server=${job#*:}
     [ $signals = "$heeded" ] || break
     if kill -0 "${job%%:*}" 2>/dev/null; then code=late; else outcome "$server"; fi
-
     # A backup is renamed, so this machine has one copy at a time, in a check as in the way back.
-    # It must leave room for the reports, without which the run couldn't start a service again.
-    if [[ $step = "take give-"* ]]; then
-      if ! head -c 1048576 /dev/urandom 2>/dev/null >"$tmp/spare.out"; then
-        echo "move.sh: ${tmp%/*} on this machine is full after $(received "$server") of the backup;" \
-          "make room there, or set TMPDIR to another directory" >&2 || true
-        continue
-      fi
-      if [ $code = 0 ]; then mv -f "$tmp/$round.$server.out" "$1" || true; continue; fi
-    fi
-
+    if [[ $code = 0 && $step = "take give-"* ]]; then mv -f "$tmp/$round.$server.out" "$1" || true; continue; fi
     if [ $code = 0 ]; then cat "$tmp/$round.$server.out" >>"$1" || true; continue; fi
     if [ $code = 255 ]; then
       echo "move.sh: $server can't be reached: $(tail -n 1 "$tmp/$round.$server.err")" >&2 || true
@@ -216,7 +225,7 @@ collect() {
     fi
     if [ $code = 255 ] || [ -n "${2:-}" ]; then up=" $up " up=${up/ $server / }; fi
   done
-  rm -f "$tmp"/*.out || true
+  rm -f "$tmp"/[0-9]* || true
   jobs='' round=$((round + 1))
 }
 
@@ -230,7 +239,7 @@ look() {
 
 decide() {
   local server
-  cat "$tmp/run" "$tmp/reports" >"$tmp/facts" || true
+  { printf '%s\n' "$run" && cat "$tmp/reports"; } >"$tmp/facts" || true
   for server in $up; do
     start "$server" "$decision" "$tmp/facts"
     collect "$tmp/orders"
@@ -246,7 +255,7 @@ obey() {
     case $order in
     show) printf '%s\n' "$rest" || true ;;
     say) printf '%s\n' "$rest" >&2 || true ;;
-    run) printf '%s\n' "$rest" >"$tmp/run" ;;
+    run) run=$rest ;;
     take) start "${rest%% *}" "take ${rest#* }" /dev/null ;;
     report)
       [ -n "$taken" ] || collect "$tmp/input"

@@ -23,7 +23,7 @@ func TestScriptKeepsZooKeeperIfTheMembersHaveNoRoom(t *testing.T) {
 
 	for _, command := range []string{"standby", "import"} {
 		out, err := s.shell("bash move.sh " + command)
-		const cause = "the standby has no room: the data takes 1.5 MiB, and max-data of its smallest member is 1.0 MiB"
+		const cause = "the data takes 1.5 MiB, which is the memory limit of member zookeeper1"
 		if err == nil || !strings.Contains(out, cause) || strings.Contains(out, "stopping ZooKeeper") {
 			t.Errorf("move.sh %s: %v, want a failure with %q before ZooKeeper stops:\n%s", command, err, cause, out)
 		}
@@ -39,28 +39,47 @@ on() {
   case ${words[3]}:${words[4]} in
   decide:*) for name in round.*; do cat "$name" && rm "$name" && return; done ;;
   take:*) printf %0100000d 0 ;;
-  report:*:*) echo $(wc -c) $(find "$tmp" -type f -size +50k | wc -l) >>seen ;;
+  report:*:*) echo $(wc -c) $(find "$tmp" -type f -size +50k -size -200k | wc -l) >>seen ;;
   esac
 }
 `
 
 func TestScriptKeepsOneCopyOfTheBackup(t *testing.T) {
-	for _, test := range []struct{ name, settings, seen, said string }{
-		{"with room", "", "100000 1\n100000 1\n", "done"},
-		{"without room for the reports", "head() { false; }", "0 0\n0 0\n", "make room there, or set TMPDIR"},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			s := &localSite{t: t, dir: t.TempDir()}
-			must(t, os.CopyFS(s.dir, os.DirFS("../../../deploy/zookeeper")))
-			s.add("site.sh", copySettings+test.settings)
-			s.add("round.0", "take a give-live:0\nreport a check-back:0\nnext")
-			s.add("round.1", "take a give-files:0\nreport a export:0\nnext")
-			s.add("round.2", "end 0 done")
+	s := &localSite{t: t, dir: t.TempDir()}
+	must(t, os.CopyFS(s.dir, os.DirFS("../../../deploy/zookeeper")))
+	s.add("site.sh", copySettings)
+	s.add("round.0", "take a give-live:0\nreport a check-back:0\nnext")
+	s.add("round.1", "take a give-files:0\nreport a export:0\nnext")
+	s.add("round.2", "end 0 done")
 
-			out, _ := s.shell("bash move.sh back")
-			if seen, _ := s.shell("cat seen"); seen != test.seen || !strings.Contains(out, test.said) {
-				t.Errorf("the check and the export see the sizes and copies %q, want %q and the text %q:\n%s", seen, test.seen, test.said, out)
-			}
-		})
+	out, _ := s.shell("bash move.sh back")
+	const want = "100000 1\n100000 1\n"
+	if seen, _ := s.shell("cat seen"); seen != want {
+		t.Errorf("the check and the export see the sizes and copies %q, want %q:\n%s", seen, want, out)
 	}
+}
+
+// fullSettings loses the output of the step $FULL_AT, and fails the script's next write.
+const fullSettings = `eval "plain_$(declare -f on)"
+on() {
+  [[ $2 = *" ${FULL_AT:-none}:"* ]] || { plain_on "$@"; return; }
+  plain_on "$@" >/dev/null
+  ln -s /dev/full "$tmp/$round.spare"
+  return 255
+}`
+
+func TestScriptLetsCoordServeIfItsDirectoryIsFull(t *testing.T) {
+	s := newLocalSite(t, servers.Options{})
+	s.add("site.sh", fullSettings)
+	s.start()
+	s.run("import", "coord")
+
+	for _, setting := range []string{"TMPDIR=missing", "FULL_AT=give-live", "FULL_AT=stop-coord", "FULL_AT=give-files", "FULL_AT=export"} {
+		out, err := s.shell(setting + " bash move.sh back")
+		if err == nil || !strings.Contains(lastLine(out), "make room there, or set TMPDIR") || strings.Contains(out, "can't be reached") {
+			t.Errorf("%s move.sh back: %v, want a failure that names only the directory:\n%s", setting, err, out)
+		}
+		s.expect("coord")
+	}
+	s.run("back", "zookeeper")
 }
