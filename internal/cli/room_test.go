@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -52,6 +53,7 @@ func TestDataIsComparedWithMemory(t *testing.T) {
 	}
 	write("systemctl", "#!/bin/sh\nshift $(($# - 1))\ncat $1.unit\n")
 	write("small.slice.unit", "MemoryMax=67108864\nSlice=-.slice\n")
+	write("variables", "# GOMEMLIMIT=1MiB\r\nGOMEMLIMIT=\"64MiB\"\r\n")
 	writeSnapshot(t)
 
 	const (
@@ -72,8 +74,10 @@ func TestDataIsComparedWithMemory(t *testing.T) {
 		{check, "max-data: 13MiB", "", 0, "holds 13 MiB by its option max-data, which leaves little room"},
 		{check, "max-data: 8MiB", "", 1, refused + "by its option max-data, so it would refuse writes\nnext: raise"},
 		{check, "", small, 1, refused + "with its memory of 64 MiB (MemoryMax of coord.service)"},
-		{check, "max-data: 1GiB", "MemoryHigh=33554432", 1, "32 MiB (MemoryHigh of coord.service)"},
+		{check, "max-data: 1GiB", "MemoryHigh=16777216", 1, "16 MiB (MemoryHigh of coord.service)"},
 		{check, "", "Environment=A=1 GOMEMLIMIT=64MiB", 1, "(GOMEMLIMIT of coord.service)"},
+		{check, "", "Environment=GOMEMLIMIT=1GiB\nEnvironmentFiles=variables (ignore_errors=no)", 1, "64 MiB (GOMEMLIMIT of"},
+		{check, "max-data: 1GiB", small, 0, "coord can hold this data; "},
 		{check, "", "Slice=small.slice", 1, "(MemoryMax of small.slice)"},
 		{check, "", small + "ExecStart={ argv[]=coord serve --config " + dir + "/coord.yaml ; }", 1, refused},
 		{check, "", small + "ExecStart={ argv[]=coord serve --config /etc/coord.yaml ; }", 0, "coord can hold this data"},
@@ -88,5 +92,13 @@ func TestDataIsComparedWithMemory(t *testing.T) {
 		if code != c.code || !strings.Contains(out.String(), c.want) || (code != 0 && strings.Contains(out.String(), "can hold")) {
 			t.Errorf("%s, with %q and the unit %q: exit code %d, want %d and %q:\n%s", c.line, c.option, c.unit, code, c.code, c.want, &out)
 		}
+	}
+
+	// A limit of the command alone needn't be the member's.
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(90 << 20))
+	var out bytes.Buffer
+	code := Run(t.Context(), strings.Fields(check), command.Stdio{In: strings.NewReader(""), Out: &out, Err: &out})
+	if code != 0 || !strings.Contains(out.String(), "if the member has the limit of this command") || !strings.Contains(out.String(), "but only with more memory") {
+		t.Errorf("%s, with GOMEMLIMIT: exit code %d, want 0 and a warning:\n%s", check, code, &out)
 	}
 }

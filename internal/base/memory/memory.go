@@ -40,6 +40,9 @@ func EnforcedNow() Limit {
 	)
 }
 
+// OfMachine returns the memory of the machine, whatever limits this process has.
+func OfMachine() Limit { return least(source{"machine", memlimit.FromSystem}) }
+
 // leastDataLimit is the lowest "ulimit -d" that counts. An idle member has mapped up to 130 MiB
 // more than it uses, so no budget keeps a lower limit.
 const leastDataLimit = 512 << 20

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -22,6 +24,7 @@ import (
 // shortage says that a member would have little or no room beside its data.
 type shortage struct {
 	full      bool // it would refuse writes
+	guessed   bool // from the limits of this process, which the member may not have
 	why, next string
 }
 
@@ -30,20 +33,31 @@ func (s *shortage) String() string { return s.why + "; " + s.next }
 // findShortage returns nil if a member on this machine has room to spare beside data of that size.
 // file is the member's configuration file, and may be empty.
 func findShortage(ctx context.Context, cfg *config.Config, file string, size int64) *shortage {
-	limit := memory.Lowest()
+	limit := memory.OfMachine()
 	if file != "" {
 		limit = lowerByUnit(ctx, limit, file)
 	}
-	return shortageWith(cfg, limit, size)
+	s := shortageWith(cfg, limit, size)
+
+	// In a container, this process has the member's limit. But an operator may also limit the
+	// command alone, to protect a ZooKeeper beside it.
+	if own := memory.Lowest(); own.Bytes < limit.Bytes && (s == nil || !s.full) {
+		own.Source += ", if the member has the limit of this command"
+		if guess := shortageWith(cfg, own, size); guess != nil {
+			s, guess.guessed = guess, true
+		}
+	}
+	return s
 }
 
 func shortageWith(cfg *config.Config, limit memory.Limit, size int64) *shortage {
-	needed := phrase.Mebibytes(budget.MemoryFor(size))
-	most, next := cfg.Budget(limit.Bytes).MaxData(), "give each member "+needed+" of memory"
+	b := cfg.Budget(limit.Bytes)
+	most := b.MaxData()
 	cause := fmt.Sprintf("with its memory of %s (%s)", phrase.Mebibytes(limit.Bytes), limit.Source)
-	switch fits := budget.Of(limit.Bytes).MostData(); {
-	case cfg.MaxData > fits: // the option promises more than the memory holds
-		most = fits
+	next := "give each member " + phrase.Mebibytes(budget.MemoryFor(size)) + " of memory"
+	switch {
+	case cfg.MaxData > b.CollectorLimit(): // beyond which the member's measurement refuses writes
+		most = b.CollectorLimit()
 	case cfg.MaxData != 0:
 		cause, next = "by its option max-data", "raise or remove that option, and "+next
 	}
@@ -51,11 +65,11 @@ func shortageWith(cfg *config.Config, limit memory.Limit, size int64) *shortage 
 	why := fmt.Sprintf("the data takes %s, and a member here holds %s %s", phrase.Mebibytes(size), phrase.Mebibytes(most), cause)
 	switch fullness := condition.OfMemory(size, most); {
 	case fullness == condition.MemoryFull:
-		return &shortage{true, why + ", so it would refuse writes", next}
+		return &shortage{full: true, why: why + ", so it would refuse writes", next: next}
 	case fullness != nil:
-		return &shortage{false, why + ", which leaves little room", next}
+		return &shortage{why: why + ", which leaves little room", next: next}
 	case limit.Err != nil:
-		return &shortage{false, "couldn't read the member's memory limit: " + limit.Err.Error(), next}
+		return &shortage{why: "couldn't read the member's memory limit: " + limit.Err.Error(), next: next}
 	}
 	return nil
 }
@@ -91,17 +105,24 @@ func lowerByUnit(ctx context.Context, limit memory.Limit, file string) memory.Li
 // it returns none.
 func unitProperties(ctx context.Context, unit string) map[string]string {
 	out, _ := exec.CommandContext(ctx, "systemctl", "show", "--property",
-		"ExecStart,Environment,MemoryMax,MemoryHigh,MemoryLimit,Slice", strings.TrimSuffix(unit, ".service")).Output()
+		"ExecStart,Environment,EnvironmentFiles,MemoryMax,MemoryHigh,MemoryLimit,Slice", strings.TrimSuffix(unit, ".service")).Output()
 
-	values := map[string]string{}
+	values, files := map[string]string{}, ""
 	for line := range strings.Lines(string(out)) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		values[name] = value
-	}
-	for variable := range strings.FieldsSeq(values["Environment"]) {
-		if value, ok := strings.CutPrefix(variable, "GOMEMLIMIT="); ok {
-			values["GOMEMLIMIT"] = value
+		if name == "EnvironmentFiles" {
+			file, _, _ := strings.Cut(value, " (ignore_errors=")
+			text, _ := os.ReadFile(file) // it may be optional, or only for root, as whom move.sh runs
+			files += "\n" + string(text)
 		}
+	}
+
+	// The last assignment wins, and files override Environment.
+	for _, m := range goMemoryLimit.FindAllStringSubmatch(strings.ReplaceAll(values["Environment"], " ", "\n")+files, -1) {
+		values["GOMEMLIMIT"] = m[1]
 	}
 	return values
 }
+
+var goMemoryLimit = regexp.MustCompile(`(?m)^\s*GOMEMLIMIT *= *["']?(\w*)`)

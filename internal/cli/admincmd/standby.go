@@ -17,7 +17,6 @@ import (
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cluster/zkmove"
-	"github.com/coord-kv/coord/internal/protocol/budget"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
@@ -221,12 +220,16 @@ func (c standbyClient) checkRoom(ctx context.Context) error {
 		return err
 	}
 
+	// The reason names the member. Its advice to delete data doesn't apply to a standby, which
+	// refuses deletions too. Nor does the size tell what is needed, because ZooKeeper has gone on.
+	why, _, _ := strings.Cut(s.Reason, ": make the data smaller")
+	if !s.Ready { // the reason is another one then
+		why = fmt.Sprintf("the data takes %s, and one member has room for %s", phrase.Mebibytes(s.MemoryUsed), phrase.Mebibytes(s.MemoryLimit))
+	}
 	return &command.Error{
-		Code: command.ExitConflict,
-		Err: fmt.Errorf("%w: the data takes %s, and max-data of its smallest member is %s",
-			errNoRoom, phrase.Mebibytes(s.MemoryUsed), phrase.Mebibytes(s.MemoryLimit)),
-		Next: "keep ZooKeeper running; give each member " + phrase.Mebibytes(budget.MemoryFor(s.MemoryUsed)) +
-			" of memory, raise max-data if you have set it, and restart the members",
+		Code: command.ExitConflict, Err: errNoRoom, Why: why,
+		Next: `keep ZooKeeper running; raise that member's max-data, or the limit that its log names in "memory budget", and ` +
+			"restart it if it runs; coord zookeeper import --check prints how much memory the data needs now",
 	}
 }
 

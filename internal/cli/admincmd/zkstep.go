@@ -151,9 +151,22 @@ func (f *stepFlags) take(ctx context.Context, a *command.Invocation, word string
 	}
 	line := roundLine{Report: &r, Text: f.Text.String()}
 	if failure != nil {
-		r.Failed, line.Error = true, failure.Error()
+		r.Failed, line.Error = true, describeFailure(failure)
 	}
 	return json.NewEncoder(a.IO.Out).Encode(line)
+}
+
+// describeFailure includes the reason and the next step of a command's error, as a step gets them
+// from the commands that it runs.
+func describeFailure(err error) string {
+	e, ok := errors.AsType[*command.Error](err)
+	if !ok {
+		return err.Error()
+	}
+
+	var text strings.Builder
+	e.Print(&text)
+	return text.String()
 }
 
 func memberOptions(file string) (o host.Options, err error) {

@@ -59,7 +59,8 @@ ephemeral nodes are left out, and containers and TTL nodes become persistent.
 
 --check leaves no file, and works while ZooKeeper runs. The exit code is 1 if coord can't hold the data, if BACKUP can't be
 written, or if the member of --member-config lacks an address or a kind of login that ZooKeeper's clients use, or the memory
-for the data. That memory is the lowest limit of this command and of systemd's unit coord, so run it on the member's machine.`,
+for the data. That memory is this machine's, or the limit of systemd's unit coord. A lower limit of the command itself, as
+in a container, gives only a warning.`,
 		Example: `  coord zookeeper import --check /etc/zookeeper/conf/zoo.cfg --member-config /etc/coord.yaml
   coord zookeeper import zk1/data zk2/data zk3/data zookeeper.backup
   coord zookeeper import zk1:2181,zk2:2181 zookeeper.backup --digest-file super.txt`,
@@ -128,8 +129,9 @@ func (f *importFlags) run(ctx context.Context, a *command.Invocation, args []str
 	defer debug.SetGCPercent(debug.SetGCPercent(25))
 	f.Progress = a.Progress
 	m, report, err := zkmove.Import(ctx, source, f.Options)
+	var fits bool
 	if err == nil {
-		err = f.checkRoom(ctx, cfg, report)
+		fits, err = f.checkRoom(ctx, cfg, report)
 	}
 	if err == nil {
 		a.Progress("writing the backup")
@@ -152,6 +154,8 @@ func (f *importFlags) run(ctx context.Context, a *command.Invocation, args []str
 	printMove(a, "read", report, time.Since(start))
 	switch {
 	case err != nil:
+	case f.Running && !fits:
+		a.Note("coord can hold this data, but only with more memory than this command has; nothing was written")
 	case f.Running:
 		a.Note("coord can hold this data; nothing was written")
 	default:
@@ -162,15 +166,17 @@ func (f *importFlags) run(ctx context.Context, a *command.Invocation, args []str
 
 // checkRoom compares the data with the memory of a member on this machine. Without --member-config
 // it only warns, because the members may run elsewhere.
-func (f *importFlags) checkRoom(ctx context.Context, cfg *config.Config, r *zkmove.Report) error {
-	switch s := findShortage(ctx, cfg, f.member, r.Size); {
+func (f *importFlags) checkRoom(ctx context.Context, cfg *config.Config, r *zkmove.Report) (fits bool, _ error) {
+	s := findShortage(ctx, cfg, f.member, r.Size)
+	switch {
 	case s == nil:
-	case s.full && f.member != "":
-		return &zkmove.Error{Why: s.why, Next: s.next}
-	default:
-		r.Findings = append(r.Findings, zkmove.Finding{Kind: zkmove.Warning, Text: s.String()})
+		return true, nil
+	case s.full && !s.guessed && f.member != "":
+		return false, &zkmove.Error{Why: s.why, Next: s.next}
 	}
-	return nil
+
+	r.Findings = append(r.Findings, zkmove.Finding{Kind: zkmove.Warning, Text: s.String()})
+	return !s.full, nil
 }
 
 // isZooKeeper reports whether a name is that of a directory or a zoo.cfg.
