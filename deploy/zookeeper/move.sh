@@ -187,7 +187,10 @@ activity() {
 # and the servers would seem lost just when nothing serves. The room of the reserve is enough for
 # the reports with which the run starts a service again.
 check_room() {
-  if { printf '%262144s' '' >"$tmp/$round.spare"; } 2>/dev/null; then return; fi
+  if { printf '%262144s' '' >"$tmp/$round.spare"; } 2>/dev/null; then
+    rm -f "$tmp/$round.spare" || true # the caller needs that room for the reports
+    return
+  fi
 
   echo "move.sh: ${tmp%/*} on this machine is full" >&2 || true
   rm -f "$tmp/reserve" "$tmp/input" || true

@@ -43,6 +43,18 @@ on() {
 }
 `
 
+// siteWithoutServers has a file round.N with the orders of each round. These have commas between them.
+func siteWithoutServers(t *testing.T, settings string, rounds ...string) *localSite {
+	s := &localSite{t: t, dir: t.TempDir()}
+	must(t, os.CopyFS(s.dir, os.DirFS("../../../deploy/zookeeper")))
+	s.add("site.sh", settings)
+	for i, orders := range rounds {
+		s.add("round."+string(rune('0'+i)), strings.ReplaceAll(orders, ",", "\n")+"\nnext")
+	}
+	s.add("round.9", "end 0 done")
+	return s
+}
+
 func TestScriptTimeLimits(t *testing.T) {
 	for _, test := range []struct {
 		name   string
@@ -67,16 +79,7 @@ func TestScriptTimeLimits(t *testing.T) {
 		{"the last backup hangs", []string{"report a check-back:10", "take a give-files:900,report b export:0"}, "a"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			dir := t.TempDir()
-			must(t, os.CopyFS(dir, os.DirFS("../../../deploy/zookeeper")))
-			s := &localSite{t: t, dir: dir}
-			s.add("site.sh", timedSettings)
-			for i, orders := range test.rounds {
-				s.add("round."+string(rune('0'+i)), strings.ReplaceAll(orders, ",", "\n")+"\nnext")
-			}
-			s.add("round.9", "end 0 done")
-
-			out, _ := s.shell("bash move.sh back")
+			out, _ := siteWithoutServers(t, timedSettings, test.rounds...).shell("bash move.sh back")
 			late := ""
 			for _, m := range regexp.MustCompile(`(\w+) hasn't finished its step`).FindAllStringSubmatch(out, -1) {
 				late += m[1]
@@ -89,13 +92,8 @@ func TestScriptTimeLimits(t *testing.T) {
 }
 
 func TestScriptShowsProgress(t *testing.T) {
-	s := &localSite{t: t, dir: t.TempDir()}
-	must(t, os.CopyFS(s.dir, os.DirFS("../../../deploy/zookeeper")))
-	s.add("site.sh", timedSettings)
-	s.add("round.0", "take a give-live:30\nreport a check-back:10\nreport b check-back:30\nnext")
-	s.add("round.1", "report a export:30\nreport b export:30\nnext")
-	s.add("round.2", "report a await-zookeeper:10\nnext")
-	s.add("round.9", "end 0 done")
+	s := siteWithoutServers(t, timedSettings,
+		"take a give-live:30,report a check-back:10,report b check-back:30", "report a export:30,report b export:30", "report a await-zookeeper:10")
 
 	const want = `move.sh: after 20 s, still copying the backup from a; 0 MiB so far
 move.sh: after 20 s, still checking on b

@@ -1,7 +1,6 @@
 package move
 
 import (
-	"os"
 	"strings"
 	"testing"
 
@@ -11,7 +10,7 @@ import (
 	"github.com/coord-kv/coord/test/zookeeper/servers"
 )
 
-// Only the running member shows a limit that is among the unit's flags.
+// The simulated systemctl shows no flags, so only the running member reveals this limit.
 func TestScriptKeepsZooKeeperIfTheMembersHaveNoRoom(t *testing.T) {
 	s := newLocalSite(t, servers.Options{})
 	s.add(s.servers[0].Name+"/coord.args", "--max-data\n1MiB")
@@ -34,6 +33,10 @@ func TestScriptKeepsZooKeeperIfTheMembersHaveNoRoom(t *testing.T) {
 // copySettings runs move.sh without servers. The decisions come from the files round.N. A step
 // that takes a backup notes its size, and how many copies the script has.
 const copySettings = `SERVERS=(a)
+cat() {
+  [ ! -e "$tmp/$round.spare" ] || echo the probe takes the room of the reports >>seen
+  command cat "$@"
+}
 on() {
   local words=($2) name
   case ${words[3]}:${words[4]} in
@@ -45,12 +48,7 @@ on() {
 `
 
 func TestScriptKeepsOneCopyOfTheBackup(t *testing.T) {
-	s := &localSite{t: t, dir: t.TempDir()}
-	must(t, os.CopyFS(s.dir, os.DirFS("../../../deploy/zookeeper")))
-	s.add("site.sh", copySettings)
-	s.add("round.0", "take a give-live:0\nreport a check-back:0\nnext")
-	s.add("round.1", "take a give-files:0\nreport a export:0\nnext")
-	s.add("round.2", "end 0 done")
+	s := siteWithoutServers(t, copySettings, "take a give-live:0,report a check-back:0", "take a give-files:0,report a export:0")
 
 	out, _ := s.shell("bash move.sh back")
 	const want = "100000 1\n100000 1\n"
