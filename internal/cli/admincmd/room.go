@@ -33,32 +33,39 @@ func (s *shortage) String() string { return s.why + "; " + s.next }
 // findShortage returns nil if a member on this machine has room to spare beside data of that size.
 // file is the member's configuration file, and may be empty.
 func findShortage(ctx context.Context, cfg *config.Config, file string, size int64) *shortage {
-	limit := memory.OfMachine()
+	m := plannedMember{memory.OfMachine(), cfg.MaxData}
 	if file != "" {
-		limit = lowerByUnit(ctx, limit, file)
+		m.applyUnit(ctx, file)
 	}
-	s := shortageWith(cfg, limit, size)
+	s := m.shortage(size)
 
 	// In a container, this process has the member's limit. But an operator may also limit the
 	// command alone, to protect a ZooKeeper beside it.
-	if own := memory.Lowest(); own.Bytes < limit.Bytes && (s == nil || !s.full) {
-		own.Source += ", if the member has the limit of this command"
-		if guess := shortageWith(cfg, own, size); guess != nil {
+	if own := memory.Lowest(); own.Bytes < m.memory.Bytes && (s == nil || !s.full) {
+		m.memory = own
+		m.memory.Source += ", if the member has the limit of this command"
+		if guess := m.shortage(size); guess != nil {
 			s, guess.guessed = guess, true
 		}
 	}
 	return s
 }
 
-func shortageWith(cfg *config.Config, limit memory.Limit, size int64) *shortage {
-	b := cfg.Budget(limit.Bytes)
+// plannedMember has what limits the data of a member.
+type plannedMember struct {
+	memory  memory.Limit
+	maxData int64 // 0 for the default
+}
+
+func (m *plannedMember) shortage(size int64) *shortage {
+	b := budget.For(m.memory.Bytes, budget.Options{Data: m.maxData})
 	most := b.MaxData()
-	cause := fmt.Sprintf("with its memory of %s (%s)", phrase.Mebibytes(limit.Bytes), limit.Source)
+	cause := fmt.Sprintf("with its memory of %s (%s)", phrase.Mebibytes(m.memory.Bytes), m.memory.Source)
 	next := "give each member " + phrase.Mebibytes(budget.MemoryFor(size)) + " of memory"
 	switch {
-	case cfg.MaxData > b.CollectorLimit(): // beyond which the member's measurement refuses writes
+	case m.maxData > b.CollectorLimit(): // beyond which the member's measurement refuses writes
 		most = b.CollectorLimit()
-	case cfg.MaxData != 0:
+	case m.maxData != 0:
 		cause, next = "by its option max-data", "raise or remove that option, and "+next
 	}
 
@@ -68,61 +75,77 @@ func shortageWith(cfg *config.Config, limit memory.Limit, size int64) *shortage 
 		return &shortage{full: true, why: why + ", so it would refuse writes", next: next}
 	case fullness != nil:
 		return &shortage{why: why + ", which leaves little room", next: next}
-	case limit.Err != nil:
-		return &shortage{why: "couldn't read the member's memory limit: " + limit.Err.Error(), next: next}
+	case m.memory.Err != nil:
+		return &shortage{why: "couldn't read the member's memory limit: " + m.memory.Err.Error(), next: next}
 	}
 	return nil
 }
 
-// lowerByUnit adds the limits of systemd's unit coord and of its slices, which don't apply to this
+// applyUnit adds the settings of systemd's unit coord and of its slices, which don't apply to this
 // process. It leaves out a unit that runs with another configuration file.
-func lowerByUnit(ctx context.Context, limit memory.Limit, file string) memory.Limit {
+func (m *plannedMember) applyUnit(ctx context.Context, file string) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	file, _ = filepath.Abs(file)
 
 	for unit := "coord.service"; unit != "" && unit != "-.slice"; {
-		values := unitProperties(ctx, unit)
-		if start := values["ExecStart"]; strings.Contains(start, "--config") && !strings.Contains(start, file) {
+		values := unitSettings(ctx, unit)
+		start := values["ExecStart"]
+		if strings.Contains(start, "--config") && !strings.Contains(start, file) {
 			break
 		}
 
+		maxData := values[config.EnvName("max-data")]
+		if flag := maxDataFlag.FindStringSubmatch(start); flag != nil {
+			maxData = flag[1]
+		}
+		if n, err := units.Size(maxData); err == nil {
+			m.maxData = n
+		}
+
 		for _, name := range []string{"MemoryMax", "MemoryHigh", "MemoryLimit", "GOMEMLIMIT"} {
-			if n, err := units.Bytes(values[name]); err == nil && n > 0 && n < limit.Bytes { // or "infinity"
-				limit.Bytes, limit.Source = n, name+" of "+unit
+			if n, err := units.Bytes(values[name]); err == nil && n > 0 && n < m.memory.Bytes { // or "infinity"
+				m.memory.Bytes, m.memory.Source = n, name+" of "+unit
 			}
 		}
 		unit = values["Slice"]
 	}
 
 	if ctx.Err() != nil {
-		limit.Err = errors.New("systemctl show doesn't respond")
+		m.memory.Err = errors.New("systemctl show doesn't respond")
 	}
-	return limit
 }
 
-// unitProperties returns some properties of a unit, and its variable GOMEMLIMIT. Without systemd,
-// it returns none.
-func unitProperties(ctx context.Context, unit string) map[string]string {
+var (
+	maxDataFlag = regexp.MustCompile(` --max-data[= ](\S+)`)
+	variable    = regexp.MustCompile(`(?m)^\s*(GOMEMLIMIT|COORD_\w+) *= *["']?([\w. ]*)`)
+)
+
+// unitSettings returns some properties and variables of a unit. Without systemd, it returns none.
+func unitSettings(ctx context.Context, unit string) map[string]string {
 	out, _ := exec.CommandContext(ctx, "systemctl", "show", "--property",
 		"ExecStart,Environment,EnvironmentFiles,MemoryMax,MemoryHigh,MemoryLimit,Slice", strings.TrimSuffix(unit, ".service")).Output()
 
-	values, files := map[string]string{}, ""
+	values := map[string]string{}
+	var files []string
 	for line := range strings.Lines(string(out)) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		values[name] = value
 		if name == "EnvironmentFiles" {
-			file, _, _ := strings.Cut(value, " (ignore_errors=")
-			text, _ := os.ReadFile(file) // it may be optional, or only for root, as whom move.sh runs
-			files += "\n" + string(text)
+			pattern, _, _ := strings.Cut(value, " (ignore_errors=")
+			matches, _ := filepath.Glob(pattern)
+			files = append(files, matches...)
 		}
 	}
 
 	// The last assignment wins, and files override Environment.
-	for _, m := range goMemoryLimit.FindAllStringSubmatch(strings.ReplaceAll(values["Environment"], " ", "\n")+files, -1) {
-		values["GOMEMLIMIT"] = m[1]
+	lines := strings.ReplaceAll(values["Environment"], " ", "\n")
+	for _, name := range files {
+		text, _ := os.ReadFile(name) // it may be only for root, as whom move.sh runs
+		lines += "\n" + string(text)
+	}
+	for _, v := range variable.FindAllStringSubmatch(lines, -1) {
+		values[v[1]] = v[2]
 	}
 	return values
 }
-
-var goMemoryLimit = regexp.MustCompile(`(?m)^\s*GOMEMLIMIT *= *["']?(\w*)`)
