@@ -33,8 +33,21 @@ func importedNodes() []*StoredNode {
 func TestNodesOfAPackedTree(t *testing.T) {
 	nodesWith := func(threshold int) (all []StoredNode, packed int) {
 		packFrom(t, threshold)
-		_, m := history(3, 400)
-		m = revive(t, m)
+		m := initial()
+		for _, o := range []op.Op{
+			&op.Create{Path: "/dir/null", Parents: true},
+			&op.Create{Path: "/dir/empty", Data: []byte{}},
+			&op.Create{Path: "/dir/value", Data: []byte("value"), ACL: readWrite},
+			&op.Create{Path: "/dir/deleted"},
+			&op.Delete{Path: "/dir/deleted"},
+			&op.Create{Path: "/last", Data: []byte("another value")},
+		} {
+			if err := m.Apply(&op.Batch{Requests: []*op.Request{{Op: o, Auth: super}}}).Results[0].Err; err != nil {
+				t.Fatalf("%+v: %v", o, err)
+			}
+		}
+		audit(t, m)
+
 		for n := range m.Nodes() {
 			all = append(all, *n)
 		}
@@ -42,7 +55,7 @@ func TestNodesOfAPackedTree(t *testing.T) {
 	}
 
 	want, _ := nodesWith(never)
-	if got, packed := nodesWith(0); packed == 0 || !reflect.DeepEqual(got, want) {
+	if got, packed := nodesWith(0); packed < 4 || !reflect.DeepEqual(got, want) {
 		t.Errorf("with %d packed nodes, Nodes() = %+v, want %+v", packed, got, want)
 	}
 }

@@ -69,8 +69,8 @@ func (r *Replica) overdue(p *Published) *op.Error {
 	return errApplying // after a start, a long log keeps a healthy driver busy
 }
 
-// updateStale takes the core's verdict. The core's clock stands still while it replays its log, so
-// a member that is stale stays so if the verdict is already overdue.
+// updateStale takes the core's verdict. The core's clock stands still during each long step of a
+// replay, so a member that is stale stays so if the verdict is already overdue.
 func (r *Replica) updateStale(p *Published) {
 	why := p.Stale
 	if was, _ := r.Stale(); why == nil && was != nil {
