@@ -330,7 +330,7 @@ func (d *decider) rehearse() *Decision {
 		return next
 	}
 	if d.Failed[AwaitQuorum] != 0 {
-		return d.giveUp(stay, d.failure("the members must have room for the data, and reach each other at the addresses of their option cluster", AwaitQuorum))
+		return d.giveUp(stay, d.failure("the members must reach each other at the addresses of their option cluster, and have room for the data", AwaitQuorum))
 	}
 	d.Rehearsed = true
 	return d.dropStandby()
