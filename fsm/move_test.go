@@ -43,7 +43,7 @@ func TestNodesOfAPackedTree(t *testing.T) {
 			&op.Create{Path: "/last", Data: []byte("another value")},
 		} {
 			if err := m.Apply(&op.Batch{Requests: []*op.Request{{Op: o, Auth: super}}}).Results[0].Err; err != nil {
-				t.Fatalf("%+v: %v", o, err)
+				t.Fatalf("Apply(%+v) = %v, want no error", o, err)
 			}
 		}
 		audit(t, m)
