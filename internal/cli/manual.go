@@ -24,11 +24,11 @@ part of the program, so this needs no cluster and no network.
 PAGE may also be a title, the target of a link, such as backup.md#restore-a-cluster, or the runbook_url of an alert.
 Links of earlier releases lead to the text's new place. In the changelog, SECTION may be the number of a release.
 
-If there is no such page, the command lists the sections that have all the words, and exits with 3. This search leaves
-out the changelog.
+A typo in PAGE is forgiven. Other words are a search, which may be a whole question: the command lists the ten sections
+that match best, and exits with 3. The search leaves out the changelog.
 
 For a browser, with pictures and a search, the packages install the manual as /usr/share/doc/coord/manual/index.html.`,
-		Example: "  coord manual\n  coord manual locks | less\n  coord manual runbooks CoordNoLeader\n  coord manual errors stale_token\n  coord manual changelog 0.9\n  coord manual lost majority",
+		Example: "  coord manual\n  coord manual locks | less\n  coord manual runbooks CoordNoLeader\n  coord manual errors stale_token\n  coord manual changelog 0.9\n  coord manual how do I restore a backup",
 		RunE: func(_ *cobra.Command, args []string) error {
 			text, err := readManual(args)
 			if err != nil {
@@ -63,13 +63,16 @@ func readManual(args []string) (string, error) {
 
 	page := readPage(name)
 	if page == "" { // the first word may be in a title by chance
+		if meant := misspeltPage(name); meant != "" {
+			return readManual(append([]string{meant}, rest...))
+		}
 		return "", noPage(args)
 	}
 
 	_, others := section(page, named.anchor())
 	why := "it has " + strings.Join(others, ", ")
-	if matches := searchManual(append([]string{name}, rest...)); len(matches) > 0 {
-		why += "\n" + listMatches(matches)
+	if list := listMatches(append([]string{name}, rest...)); list != "" {
+		why += "\n" + list
 	}
 	return "", &command.Error{
 		Code: command.ExitNotFound, Err: fmt.Errorf("the page %s has no section %q", name, named.anchor()),
@@ -120,7 +123,8 @@ func cutRelease(page string, words []string) (text string, rest []string) {
 	return text, words[1:]
 }
 
-// readPage returns an empty text if there is no such page.
+// readPage returns a page without the marks for its generators and tests, or an empty text if there
+// is no such page.
 func readPage(name string) string {
 	if name == changelogPage {
 		return changelog.Text
@@ -129,11 +133,19 @@ func readPage(name string) string {
 
 	var text strings.Builder
 	text.Grow(len(source))
+	afterComment := false
 	for line := range strings.Lines(string(source)) {
-		if strings.Contains(line, "```") { // the pattern is slow, and a search reads every page
-			line = testMark.ReplaceAllString(line, "$1")
+		isComment := strings.HasPrefix(line, "<!--") // each comment has a line of its own
+		isExtraGap := afterComment && line == "\n" && strings.HasSuffix(text.String(), "\n\n")
+		afterComment = isComment
+
+		switch {
+		case isComment || isExtraGap:
+		case strings.Contains(line, "```"): // the pattern is slow, and a search reads every page
+			text.WriteString(testMark.ReplaceAllString(line, "$1"))
+		default:
+			text.WriteString(line)
 		}
-		text.WriteString(line)
 	}
 	return text.String()
 }

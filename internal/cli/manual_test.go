@@ -23,10 +23,16 @@ func TestManualPages(t *testing.T) {
 			t.Errorf("coord manual doesn't list %s", file)
 		}
 		args := strings.Fields(strings.Trim(manual.Ref("docs/"+file), "`"))
-		if r := execute(t.Context(), "", args[1:]...); r.code != 0 || r.out != testMark.ReplaceAllString(readDocs(t, file), "$1") {
+		if r := execute(t.Context(), "", args[1:]...); r.code != 0 || strings.TrimSpace(r.out) != withoutMarks(readDocs(t, file)) {
 			t.Errorf("%s exits with %d, and doesn't print %s: %s", args, r.code, file, r.err)
 		}
 	}
+}
+
+var generatorMark = regexp.MustCompile(`<!--.*-->\n\n?`)
+
+func withoutMarks(page string) string {
+	return strings.TrimSpace(testMark.ReplaceAllString(generatorMark.ReplaceAllString(page, ""), "$1"))
 }
 
 // TestManualArguments: a section can be named as messages, alerts, links and earlier releases name it.
@@ -89,7 +95,28 @@ func TestManualTitles(t *testing.T) {
 	}
 }
 
-// TestManualSearch: words that name no page list commands, each of which prints a section with them.
+// TestManualTypos: a misspelt name or title selects its page, but a word of the manual is a search.
+func TestManualTypos(t *testing.T) {
+	for typed, name := range map[string]string{
+		"lcoks":                "locks",
+		"Troubleshoting":       "troubleshooting",
+		"tutoral":              "getting-started",
+		"limts.md#the-reserve": "limits the-reserve",
+		"lock-rulse transfers": "lock-rules transfers",
+	} {
+		got, err := readManual(strings.Fields(typed))
+		if want, _ := readManual(strings.Fields(name)); err != nil || got != want {
+			t.Errorf("coord manual %s doesn't print %s (%v)", typed, name, err)
+		}
+	}
+
+	if r := execute(t.Context(), "", "manual", "lacks"); r.code != 3 || !strings.Contains(r.err, "your search") {
+		t.Errorf("coord manual lacks exits with %d and %q; want 3 and a search", r.code, r.err)
+	}
+}
+
+// TestManualSearch: words that name no page list commands, each of which prints a section. The
+// answer is among the first three.
 func TestManualSearch(t *testing.T) {
 	for words, want := range map[string]string{
 		"lost majority":   "backup when-the-majority-is-lost",
@@ -100,26 +127,28 @@ func TestManualSearch(t *testing.T) {
 		"python settings": "library-rules settings", // only the page's title has "Python"
 		"gomemlimit":      "limits ",
 		"leader fails":    "performance when-the-leader-fails", // one title has "leader"
+
+		// No section has all the words of these.
+		"How do I restore a backup?":                  "backup restore-a-cluster",
+		"my colleague wants to replace a dead member": "members replace",
 	} {
 		r := execute(t.Context(), "", strings.Fields("manual "+words)...)
-		if r.code != 3 || !strings.Contains(r.err, "\n  coord manual "+want) {
-			t.Errorf("coord manual %s gives %+v; want exit code 3 and %q", words, r, want)
+		listed := strings.Split(r.err, "\n  coord manual ")[1:]
+		isWanted := func(args string) bool { return strings.HasPrefix(args, want) }
+		if r.code != 3 || !slices.ContainsFunc(listed[:min(3, len(listed))], isWanted) {
+			t.Errorf("coord manual %s gives %+v; want exit code 3, and %q among the first three", words, r, want)
 		}
 
-		for _, listed := range strings.Split(r.err, "\n  coord manual ")[1:] {
-			args, _, _ := strings.Cut(listed, "\n")
-			title, _, _ := strings.Cut(readPage(strings.Fields(args)[0]), "\n")
-			text := searchable(args + " " + title + " " + execute(t.Context(), "", strings.Fields("manual "+args)...).out)
-			for word := range strings.FieldsSeq(words) {
-				if !strings.Contains(text, searchable(word)) {
-					t.Errorf("coord manual %s is listed, but lacks %q", args, word)
-				}
+		for _, line := range listed {
+			args, _, _ := strings.Cut(line, "\n")
+			if _, err := readManual(strings.Fields(args)); err != nil {
+				t.Errorf("coord manual %s is listed, but fails: %v", args, err)
 			}
 		}
 	}
 
 	for word, want := range map[string]string{
-		"because": " more; add another word",
+		"because": "match your search best",
 		"ajority": "no section mentions it",
 		"\xff(":   "no section mentions it",
 	} {
@@ -177,6 +206,14 @@ func TestMovedTable(t *testing.T) {
 	}
 
 	for old, link := range moved {
+		if strings.HasPrefix(old, "project/") { // the pages for contributors aren't in the program
+			file, anchor, _ := strings.Cut(strings.TrimPrefix(link, "../"), "#")
+			if text, _ := section(readDocs(t, file), anchor); text == "" {
+				t.Errorf("%s leads to %s, which doesn't exist", old, link)
+			}
+			continue
+		}
+
 		want := linkedPlace(link).text()
 		if want == "" || !strings.Contains(link, ".md") {
 			t.Errorf("%s leads to %s, which doesn't exist", old, link)
@@ -219,8 +256,14 @@ func TestManualChangelog(t *testing.T) {
 	}
 }
 
-// TestManualMarks: the marks for the tests of the examples aren't printed.
+// TestManualMarks: the marks for generators and for the tests of the examples aren't printed.
 func TestManualMarks(t *testing.T) {
+	for _, title := range pageTitles() {
+		if page := readPage(title.page); strings.Contains(page, "<!--") || strings.Contains(page, "-->") {
+			t.Errorf("coord manual %s prints a comment; give it one line of its own", title.page)
+		}
+	}
+
 	r := execute(t.Context(), "", "manual", "cli", "coord-get")
 	if !strings.Contains(r.out, "\n```sh\ncoord get ") || strings.Contains(r.out, "no-run") {
 		t.Errorf("coord manual cli coord-get gives %+v; want an example without its mark", r)

@@ -2,9 +2,12 @@ package cli
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/coord-kv/coord/docs"
+	"github.com/coord-kv/coord/internal/base/suggest"
 	"github.com/coord-kv/coord/internal/protocol/manual"
 )
 
@@ -70,6 +73,24 @@ func placesByTitle(words []string, moved map[string]string) (places []place) {
 		places = append(places, inTitle[0])
 	}
 	return places
+}
+
+// misspeltPage returns the page of whose name or title the word is a typo, or "". A word that the
+// manual has is no typo: whoever looks for "lacks" doesn't mean the page locks.
+func misspeltPage(word string) string {
+	pages := map[string]string{}
+	for _, t := range pageTitles() {
+		pages[t.slug] = t.page
+		pages[t.page] = t.page
+	}
+
+	nearest := suggest.Nearest(word, slices.Sorted(maps.Keys(pages)))
+	phrase := searchable(word)
+	hasWord := func(s searchedSection) bool { return strings.Contains(s.text, phrase) }
+	if nearest == "" || slices.ContainsFunc(searchedSections(), hasWord) {
+		return ""
+	}
+	return pages[nearest]
 }
 
 // singulars returns a slug with each word in the singular.
