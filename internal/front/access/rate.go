@@ -25,7 +25,8 @@ type bucket struct {
 	passes map[subject]int // writes above the rate, in the second from since
 }
 
-// subject is the grant that a write above the rate is about, or else its session.
+// subject is the grant that a write above the rate is about. Waits, and nodes that are gone, have
+// no grant, so they share the passes of their session.
 type subject struct {
 	path    string
 	token   op.Zxid

@@ -125,6 +125,9 @@ func (p *Pool) excess(available int64) (n int64) {
 }
 
 // CloseIdle makes room for new clients if the member is nearly full. Call it about once a second.
+//
+// It closes nothing if that would make no room. With the option max-connections, connections are
+// outside the pool Memory, so only their number counts.
 func (f *Frontend) CloseIdle() {
 	excess := func(conns, bytes int64) (int64, int64) {
 		if f.Conns.Memory == nil { // see Exempt

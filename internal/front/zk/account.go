@@ -21,7 +21,9 @@ import (
 //     response or a write. The session expires, but its client isn't told, and so opens no other.
 //  4. Once there is room, the client resumes its session. If that has expired, it opens a new one.
 //
-// Only a session that the account doesn't have yet, and that holds nothing, is ever refused.
+// Only a session that the account doesn't have yet, and that holds nothing, is ever refused. It
+// counts for no account. A client that replaces its session by itself still costs a few writes each
+// time; Curator does that once in each session timeout.
 
 // refusedLogin is an entry of Server.refused.
 type refusedLogin struct {
