@@ -12,6 +12,7 @@ import (
 	"github.com/coord-kv/coord/api"
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/internal/recipe/barrier"
 	"github.com/coord-kv/coord/internal/recipe/queue"
@@ -54,7 +55,7 @@ func limitTables(t *testing.T) map[string][][]any {
 		if i < 0 {
 			t.Fatalf("there is no option %s", name)
 		}
-		return []any{code(name), options[i].Value.String(), what, beyond}
+		return []any{code(name), defaultOf(options[i].Value), what, beyond}
 	}
 	return map[string][][]any{
 		"cluster": clusterLimits(t),
@@ -67,8 +68,8 @@ func limitTables(t *testing.T) map[string][][]any {
 			option("max-watches", "long polls, event streams and waiting lock requests of one client", op.Overloaded),
 			option("max-subscriptions", "[watches](#watches) of one client; by default it depends on the memory", "`overloaded`; a ZooKeeper client is disconnected"),
 			option("max-body-memory", "request bodies of one client", op.Overloaded),
-			option("max-answer-memory", "unread responses of 64KiB and more of one client", "`overloaded`; an event stream ends and can be continued"),
-			option("max-header-size", "a request's header without its URL; 4KiB more are tolerated", "`too_large` (431)"),
+			option("max-answer-memory", "unread responses of 64 KiB and more of one client", "`overloaded`; an event stream ends and can be continued"),
+			option("max-header-size", "a request's header without its URL; 4 KiB more are tolerated", "`too_large` (431)"),
 			option("header-timeout", "the time to send a header", "closed"),
 			option("body-timeout", "the time to send a body", "408"),
 			option("request-timeout", "the time for a request, without waiting for events", "`timeout` or `no_leader`; `outcome_unknown` if a write may take effect"),
@@ -163,15 +164,15 @@ func markdown(rows [][]any) string {
 	return b.String() + "\n\n"
 }
 
-// cell writes sizes and durations as the options do, and numbers in groups of three digits.
+// cell writes a value for a reader: with a space before its unit, and digits in groups of three.
 func cell(v any) string {
 	switch v := v.(type) {
 	case op.Code:
 		return code(v.String())
 	case byteCount:
-		return size[int64]{p: (*int64)(&v)}.String()
+		return readableSize(int64(v))
 	case time.Duration:
-		return duration{p: &v}.String()
+		return readableDuration(v)
 	case int, int64:
 		digits := fmt.Sprint(v)
 		for i := len(digits) - 3; i > 0; i -= 3 {
@@ -180,4 +181,48 @@ func cell(v any) string {
 		return digits
 	}
 	return fmt.Sprint(v)
+}
+
+// defaultOf returns the value of an option with the type that cell needs, or "" if it has none.
+func defaultOf(value fmt.Stringer) any {
+	if value.String() == "" {
+		return ""
+	}
+
+	switch v := value.(type) {
+	case number:
+		return *v.p
+	case size[int]:
+		return byteCount(*v.p)
+	case size[int64]:
+		return byteCount(*v.p)
+	case duration:
+		return *v.p
+	}
+	return value.String()
+}
+
+func readableSize(n int64) string {
+	if n == 0 || n%1024 != 0 {
+		return cell(n) + " bytes"
+	}
+
+	text := units.FormatSize(n)
+	unit := len(text) - len("KiB")
+	return text[:unit] + " " + text[unit:]
+}
+
+func readableDuration(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d > day && d%day == 0:
+		return cell(int64(d/day)) + " days"
+	case d%time.Hour == 0:
+		return cell(int64(d/time.Hour)) + " h"
+	case d%time.Minute == 0:
+		return cell(int64(d/time.Minute)) + " min"
+	case d%time.Second == 0:
+		return cell(int64(d/time.Second)) + " s"
+	}
+	return d.String()
 }
