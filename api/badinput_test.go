@@ -183,7 +183,7 @@ func TestSpecificHints(t *testing.T) {
 		"GET /v1/nonsense":                                 "/openapi.json",
 		"GET /v1/nodes/?a;b":                               "%3B",
 		"GET /v1/locks/..":                                 "a lock",
-		"DELETE /v1/nodes/":                                "what detail says",
+		"DELETE /v1/nodes/":                                "The field detail",
 	} {
 		r := f.exchange(request)
 		var p spec.Problem

@@ -84,33 +84,33 @@ func Explain(err error, code op.Code, format string, args ...any) error {
 var table = map[op.Code]Info{
 	op.BadRequest: {
 		Title: "The request is not valid", Status: 400, Exit: 2, ZooKeeper: -8,
-		HTTP:    "Correct what field_errors or detail names; /openapi.json has every parameter.",
+		HTTP:    "Correct the mistake that field_errors or detail describes. /openapi.json has every parameter.",
 		Command: "correct what is named above",
 		Go:      "Correct the arguments of the call.",
 	},
 	op.BadPath: {
 		Title: "The path is not valid", Status: 400, Exit: 2, ZooKeeper: -8,
-		HTTP: "Correct what detail says: a path is /v1/nodes/ and names joined by single slashes, percent-encoded, without a " +
-			"slash at the end; what has a name, such as a lock, has one without slashes.",
-		Command: "write a path as /name/name, without a slash at the end, and the name of a lock, queue or service without any",
-		Go: "Write paths like /app/name: absolute, no empty, \".\" or \"..\" names, no slash at the end; the name of a lock or " +
-			"another recipe is one such name, without slashes.",
+		HTTP: "The field detail names the mistake. After /v1/nodes/, percent-encode each name, join the names with single " +
+			"slashes, and put no slash at the end. The name of a lock or another recipe can't contain a slash.",
+		Command: "write a path as /name/name, without a slash at the end; use no slash in the name of a lock, queue or service",
+		Go: "Write a path like /app/name, with a slash at the start and none at the end. No name may be empty, \".\" or \"..\". " +
+			"The name of a lock or another recipe can't contain a slash.",
 	},
 	op.UnknownField: {
 		Title: "The request has a field that does not exist here", Status: 400, Exit: 2, ZooKeeper: -8,
-		HTTP:    "Remove or correct the fields that field_errors names; /openapi.json has those that exist.",
+		HTTP:    "Remove or correct the fields that are listed in field_errors. /openapi.json has the valid fields.",
 		Command: "correct what is named above; " + manual.Ref("docs/http-reference.md") + " has the fields that exist",
 		Go:      "Correct the arguments of the call.",
 	},
 	op.FutureZxid: {
 		Title: "The zxid is ahead of everything that this cluster has decided", Status: 400, Exit: 2,
-		HTTP:    "Send a Coord-Zxid that this cluster has answered.",
+		HTTP:    "Send a Coord-Zxid from a response of this cluster.",
 		Command: "use a zxid from a response of this cluster; is it another cluster?",
 		Go:      "Check that the zxid comes from this cluster.",
 	},
 	op.Unauthenticated: {
 		Title: "The credentials are missing or wrong", Status: 401, Exit: 6, ZooKeeper: -115,
-		HTTP:    "Send Authorization: Bearer with a valid token, and for a session the Coord-Session-Secret that its creation answered.",
+		HTTP:    "Send Authorization: Bearer with a valid token. For a session, also send the Coord-Session-Secret that you got when you opened it.",
 		Command: "put a valid token into your token file or COORD_TOKEN, or store it with coord contexts add, and for a session also set COORD_SESSION_SECRET; if all tokens are lost, use -e unix:DATA_DIR/admin.sock on a member's machine",
 		Go:      "Check the credentials that WithBasicAuth, WithToken or WithTokenFile gives.",
 	},
@@ -212,7 +212,7 @@ var table = map[op.Code]Info{
 	},
 	op.BadVersion: {
 		Title: "The node has changed", Status: 412, Exit: 4, ZooKeeper: -103,
-		HTTP:    "Read it again, decide again, and send the new ETag or version; current has it.",
+		HTTP:    "Read the node again. If your change still applies, send it with the new ETag or version, which are in the field current.",
 		Command: "coord get {path} --stat",
 		Go:      "Read the node again, decide again, and write with IfMatch; Update does that.",
 	},
@@ -230,7 +230,7 @@ var table = map[op.Code]Info{
 	},
 	op.TooLarge: {
 		Title: "Too large", Status: 413, Exit: 1, ZooKeeper: -8,
-		HTTP:    "Send or ask for less at once: limit is the limit that was hit, have is what the request came to.",
+		HTTP:    "Send or ask for less at once. The fields limit and have show what is allowed and what the request needed.",
 		Command: "send or ask for less at once",
 		Go:      "Send or ask for less at once: Limit says how much is allowed.",
 	},
@@ -243,7 +243,7 @@ var table = map[op.Code]Info{
 	},
 	op.InvalidConfig: {
 		Title: "The configuration is not valid", Status: 422, Exit: 2, ZooKeeper: -114,
-		HTTP:    "Correct what detail names.",
+		HTTP:    "Correct the mistake that the field detail names.",
 		Command: "correct what is named above",
 		Go:      "Correct what the error names.",
 	},
@@ -315,15 +315,15 @@ var table = map[op.Code]Info{
 	},
 	op.NoSpace: {
 		Title: "A disk or the memory for data is full, so writes are refused", Status: 507, Exit: 5, ZooKeeper: -125, Retry: Eventually,
-		HTTP:    "Make room as the detail says; reads, deletions, workers and waiters go on.",
+		HTTP:    "Make room as the field detail says. Reads, deletions, workers and waiters still work.",
 		Command: "coord status",
-		Go:      "Make room as the error says; reads, deletions, workers and waiters go on.",
+		Go:      "Make room as the error says. Reads, deletions, workers and waiters still work.",
 	},
 	op.SequenceExhausted: {
 		Title: "The directory has given out all its sequence numbers", Status: 507, Exit: 1, ZooKeeper: -125,
-		HTTP:    "Delete the empty directory and create it again, which starts from 0.",
+		HTTP:    "Delete the empty directory and create it again. Its numbers then start from 0.",
 		Command: "delete the empty directory and create it again",
-		Go:      "Delete the empty directory and create it again, which starts from 0.",
+		Go:      "Delete the empty directory and create it again. Its numbers then start from 0.",
 	},
 	op.OutcomeUnknown: {
 		Title: "It is not known whether this took effect", Status: 504, Exit: 5, ZooKeeper: -4,
@@ -341,7 +341,7 @@ var table = map[op.Code]Info{
 	},
 	op.OutOfOrder: {
 		Title: "The request is out of order in its session", Status: 409, Exit: 4, ZooKeeper: -8,
-		HTTP:    "Send the session's requests in the order of their numbers, and again from the first that was not answered.",
+		HTTP:    "Send the session's requests in the order of their numbers. Start again with the first one that got no response.",
 		Command: "send the session's requests in the order of their numbers",
 		Go:      "Report it: the client itself numbers the requests of a session.",
 	},
@@ -353,7 +353,7 @@ var table = map[op.Code]Info{
 	},
 	op.Internal: {
 		Title: "An error inside of coord", Status: 500, Exit: 1, ZooKeeper: -1,
-		HTTP:    "Look for the instance in the log of the member that Coord-Served-By names, and report it.",
+		HTTP:    "Search the log of the member in Coord-Served-By for the request ID in the field instance, and report the error.",
 		Command: "look into the log of the member that answered, and report it",
 		Go:      "Look into the log of the member, and report it.",
 	},
