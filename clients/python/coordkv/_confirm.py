@@ -24,6 +24,9 @@ def confirm(
     except CoordError as failure:
         error = failure
 
+    # Both a break and our own release make the token stale, and only the history tells them apart.
+    # Without a record there, a refused release counts as a loss, and one without a response as a
+    # success with a warning.
     if error.code == "stale_token":
         how = _recorded_end(holder, grant, end) if release else None
         if how == "released":
