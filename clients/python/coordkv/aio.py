@@ -48,7 +48,26 @@ _CALLS = 32  # at once, so that one `gather` can't use up the member's connectio
 async def to_thread(function: Callable[_P, _T], /, *args: _P.args, **kwargs: _P.kwargs) -> _T:
     """Like asyncio.to_thread, but a cancellation and the end of a block wait for the function.
 
-    Check the grant before each step: after either of them, that check fails in this thread.
+    Call `grant.check()` before each step, because nothing else ends the function. The check fails
+    after a loss and after `close()`. In these cases it also fails, and `grant.lost` is set, but
+    only in the function's thread:
+
+    - The grant's own block has ended.
+    - This call is cancelled. That affects each lock, term, item and run that the function gets
+      from outside. So a timeout around the call stops the function, and raises TimeoutError as
+      usual. A block that catches that error keeps its grant, and a job that doesn't catch it loses
+      an attempt.
+    - Any block around this call fails or is lost. That affects the same grants, and the call then
+      raises GrantLostError even if the function returns.
+
+    A block keeps its grant until all functions that it or its tasks have begun with `to_thread`
+    have ended, such as those that `asyncio.gather` leaves behind after an error. Only a loss or
+    the grace of `close()` cuts that short. A job's time limit ends when the job returns, so it
+    doesn't limit this wait.
+
+    A cancellation doesn't reach a function that never checks, the threads that it starts, or a
+    grant that it acquires itself. The wait for such a function has no limit, so the library logs a
+    warning after the grace.
     """
     name = getattr(function, "__qualname__", type(function).__name__)
     return await ThreadCall(lambda: function(*args, **kwargs), name).run()
