@@ -114,6 +114,9 @@ func (m *machine) quotaSurplus(visits int) (paths []string, left int) {
 }
 
 // excess returns how much of the leftovers should go for one limit. used includes them.
+//
+// Unless a write was refused, they stay while they take at most a third of the room that other data
+// leaves. So a quota that other data has nearly filled still keeps some past holders.
 func excess(limit, used, leftovers, refused int64) int64 {
 	room := limit - (used - leftovers)
 	switch {
