@@ -14,8 +14,9 @@ import (
 var update = flag.Bool("update", false, "write the table of metrics and the guides' programs again")
 
 const (
-	operations = root + "/docs/operations.md"
-	metrics    = root + "/docs/metrics.md"
+	operations      = root + "/docs/operations.md"
+	troubleshooting = root + "/docs/troubleshooting.md"
+	metrics         = root + "/docs/metrics.md"
 )
 
 // TestMetricsTable: the table of metrics in docs/metrics.md is up to date. The names come from a file that a test of
@@ -58,9 +59,9 @@ func metricsTable(list string) string {
 	return b.String() + "\n"
 }
 
-// TestExitCodes: docs/operations.md explains every exit code of a server.
+// TestExitCodes: docs/troubleshooting.md explains every exit code of a server.
 func TestExitCodes(t *testing.T) {
-	text, err := os.ReadFile(operations)
+	text, err := os.ReadFile(troubleshooting)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -86,7 +86,7 @@ func addAdvice(dir string, err error) error {
 	}
 	var c *CorruptError
 	if errors.As(err, &c) {
-		return fmt.Errorf("couldn't open the data directory: %w; nothing in %s was changed: keep a copy, and see %s", err, dir, manual.Ref("docs/operations.md#exit-codes"))
+		return fmt.Errorf("couldn't open the data directory: %w; nothing in %s was changed: keep a copy, and see %s", err, dir, manual.Ref("docs/troubleshooting.md#exit-codes"))
 	}
 	return fmt.Errorf("couldn't open the data directory: %w", err)
 }

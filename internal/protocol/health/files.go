@@ -37,7 +37,7 @@ func (r *Report) adviseOnFiles(f *Finding, subject string) {
 	case f.Kind == condition.NextStart.ID && subject == condition.LostFiles:
 		f.Steps = []Step{
 			NewStep("don't stop " + phrase.List(f.Members, "or") + ": with disk space, a member replaces lost files within seconds"),
-			NewStep("keep cleanup jobs out of the data directory; if this lasts, see " + manual.Ref("docs/operations.md#lost-files")),
+			NewStep("keep cleanup jobs out of the data directory; if this lasts, see " + manual.Ref("docs/troubleshooting.md#files-of-the-data-directory-are-missing-or-damaged")),
 		}
 	case f.Kind == condition.NextStart.ID && subject == dataDirOption:
 	default:
