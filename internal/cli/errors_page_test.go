@@ -65,7 +65,7 @@ func (m *markdown) exitCodes() {
 		m.printf("\n%s\n", paragraph)
 	}
 	m.printf("\nThe reference of [`coord status`](cli.md#coord-status), [`check`](cli.md#coord-check) and [`doctor`](cli.md#coord-doctor) has their exit codes.\n")
-	m.printf("[Operations](operations.md#exit-codes) says what to do after a member has exited.\n")
+	m.printf("[Troubleshooting](troubleshooting.md#exit-codes) says what to do after a member has exited.\n")
 }
 
 func (m *markdown) errorCode(code op.Code) {
