@@ -1,4 +1,3 @@
-// Package lock has the algorithms of locks, semaphores and elections, which share one wait queue, and fence registers.
 package lock
 
 import (
