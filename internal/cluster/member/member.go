@@ -1,8 +1,3 @@
-// Package member puts a member of a cluster together: its data directory, the streams to the other members, and the
-// replica. Command coord and tests run it.
-//
-// Guarantees: a member's id, cluster and boot number are durable before any other member learns them. If a name, a
-// directory and a cluster don't belong together, Open returns an error and changes nothing.
 package member
 
 import (
