@@ -1,10 +1,3 @@
-// Package treefile writes a subtree as YAML or JSON, reads such a file, and computes and applies the difference between
-// a file and a subtree. docs/export.md describes the format.
-//
-// A file maps paths to nodes. The paths are relative to the top of the subtree, which is ".". A file has nothing that
-// changes by itself, such as zxids, times or ephemeral nodes, so equal subtrees give equal files. [ForRestore] is the exception.
-//
-// The package does no I/O of its own. A [Source] reads the subtree, in a member or over a connection.
 package treefile
 
 import (
