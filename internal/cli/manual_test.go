@@ -120,7 +120,7 @@ func TestManualTypos(t *testing.T) {
 func TestManualSearch(t *testing.T) {
 	for words, want := range map[string]string{
 		"lost majority":   "backup when-the-majority-is-lost",
-		"lost quorum":     "backup when-the-majority-is-lost",
+		"lost quorum":     "troubleshooting no-quorum",
 		"locks renew":     "locks with-curl",
 		"STALE_TOKEN":     "errors stale_token",
 		"lock delay":      "lock-rules lock-delays",
@@ -129,8 +129,8 @@ func TestManualSearch(t *testing.T) {
 		"leader fails":    "performance when-the-leader-fails", // one title has "leader"
 
 		// No section has all the words of these.
-		"How do I restore a backup?":                  "backup restore-a-cluster",
-		"my colleague wants to replace a dead member": "members replace",
+		"How do I restore a backup?":      "backup restore-a-cluster",
+		"what are the steps to replace a member": "members replace",
 	} {
 		r := execute(t.Context(), "", strings.Fields("manual "+words)...)
 		listed := strings.Split(r.err, "\n  coord manual ")[1:]
@@ -149,6 +149,7 @@ func TestManualSearch(t *testing.T) {
 
 	for word, want := range map[string]string{
 		"because": "match your search best",
+		"why":     "match your search best",
 		"ajority": "no section mentions it",
 		"\xff(":   "no section mentions it",
 	} {

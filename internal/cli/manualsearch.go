@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math"
 	"regexp"
 	"slices"
@@ -44,11 +45,11 @@ func listMatches(words []string) string {
 	return list
 }
 
-// searchedSection is a passage of the manual, as the search sees it.
+// searchedSection is a passage of the manual. Its texts have the form that searchable returns.
 type searchedSection struct {
-	args  string // of the command that prints it
-	text  string // as searchable returns it
-	score float64
+	args                 string // of the command that prints it
+	title, heading, text string // the title includes the page's name
+	score                float64
 }
 
 var linkTarget = regexp.MustCompile(`\]\([^)\s]*\)`)
@@ -61,37 +62,56 @@ func searchedSections() (sections []searchedSection) {
 		page := manual.Name(file)
 		all := passages(readPage(page))
 		for _, p := range all {
-			args := page
-			if p.depth > 1 {
-				args += " " + p.anchor
+			s := searchedSection{
+				args:    page,
+				title:   searchable(page + " " + all[0].anchor),
+				heading: searchable(p.anchor),
+				text:    searchable(linkTarget.ReplaceAllString(p.text, " ")),
 			}
-
-			// The page's name and title belong to each section. The heading counts three times.
-			parts := []string{page, all[0].anchor, p.anchor, p.anchor, linkTarget.ReplaceAllString(p.text, " ")}
-			sections = append(sections, searchedSection{args: args, text: searchable(strings.Join(parts, " "))})
+			if p.depth > 1 {
+				s.args += " " + p.anchor
+			}
+			sections = append(sections, s)
 		}
 	}
 	return sections
 }
 
+// frequency counts a term in the section. A mention counts less in a long text, but a heading names
+// the subject however long its text is.
+func (s searchedSection) frequency(term string) float64 {
+	const lengthWeight, usualBytes = 0.3, 700
+
+	n := float64(strings.Count(s.text, term)) / (1 - lengthWeight + lengthWeight*float64(len(s.text))/usualBytes)
+	if strings.Contains(s.title, term) {
+		n++
+	}
+	if strings.Contains(s.heading, term) {
+		n += 3
+	}
+	return n
+}
+
 // searchManual returns the sections that have any of the words, ranked by BM25. A section needn't
 // have all words, because people type questions, and the manual may use a synonym for one word.
 func searchManual(words []string) []searchedSection {
-	const saturation, lengthWeight, usualBytes = 1.2, 0.5, 700.0
+	const saturation = 3 // with the usual 1.2, a mention in passing counts almost like a heading
 
 	sections := searchedSections()
-	counts := make([]float64, len(sections))
-	for _, term := range searchTerms(words) {
+	frequencies := make([]float64, len(sections))
+	weights := searchTerms(words)
+	for _, term := range slices.Sorted(maps.Keys(weights)) { // the order of a sum can decide a tie
 		found := 0.0
 		for i, s := range sections {
-			counts[i] = float64(strings.Count(s.text, term))
-			found += min(counts[i], 1)
+			frequencies[i] = s.frequency(term)
+			if frequencies[i] > 0 {
+				found++
+			}
 		}
 
-		rarity := math.Log(1 + (float64(len(sections))-found)/(found+1))
-		for i, n := range counts {
-			length := 1 - lengthWeight + lengthWeight*float64(len(sections[i].text))/usualBytes
-			sections[i].score += rarity * n / (n + saturation*length)
+		rarity := math.Log((float64(len(sections)) + 2) / (found + 1))
+		for i, n := range frequencies {
+			sections[i].score += weights[term] * rarity * n / (n + saturation)
 		}
 	}
 
@@ -101,35 +121,41 @@ func searchManual(words []string) []searchedSection {
 }
 
 var (
-	// questionWord matches words that say nothing about the subject. The manual seldom has them, so
-	// they would count as much as the name of an option.
+	// questionWord matches words that say little about the subject. The manual seldom has them, so
+	// they would otherwise count as much as the name of an option.
 	questionWord = regexp.MustCompile(`^(how|why|what|which|where|do|does|should|i|me|my|we|our)$`)
 
 	// wordEnding lets "rename" find "renaming".
 	wordEnding = regexp.MustCompile(`^(.{4,})(ing|ed|e|y)$`)
 )
 
-// searchTerms returns the stem of each word, and each pair of neighbours. The pairs favour a section
-// that has a name such as max-data, or a pasted message, as it was typed.
-func searchTerms(words []string) (terms []string) {
+// searchTerms returns the stem of each word and each pair of neighbours, with their weights. The
+// pairs favour a section that has a name such as max-data, or a pasted message, as it was typed.
+func searchTerms(words []string) map[string]float64 {
+	weights := map[string]float64{}
 	previous := ""
 	for word := range strings.FieldsSeq(searchable(strings.Join(words, " "))) {
 		if questionWord.MatchString(word) {
-			previous = ""
+			weights[" "+word+" "], previous = 0.1, ""
 			continue
 		}
 
-		stem := " " + wordEnding.ReplaceAllString(singular(word), "$1")
-		terms = append(terms, stem, previous+stem)
-		previous = " " + word
-	}
+		stem := " " + word
+		if len(word) > 3 { // "tls" and "dns" are no plurals
+			stem = " " + wordEnding.ReplaceAllString(singular(word), "$1")
+		}
 
-	slices.Sort(terms)
-	return slices.Compact(terms)
+		weights[stem] = 1
+		if previous != "" {
+			weights[" "+previous+stem] = 0.3
+		}
+		previous = word
+	}
+	return weights
 }
 
-// searchable returns the words of a text in lower case, each between spaces. A term that begins with
-// a space matches only at the start of a word: "rate" finds "rates", but not "separate".
+// searchable returns the words of a text in lower case, each between spaces. A term begins with a
+// space, so it matches only at the start of a word: "rate" finds "rates", but not "separate".
 func searchable(text string) string {
 	isGap := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
 	return " " + strings.Join(strings.FieldsFunc(strings.ToLower(text), isGap), " ") + " "
