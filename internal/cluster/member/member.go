@@ -536,8 +536,7 @@ func (m *Member) nameOf(id uint64) string {
 	return m.peers[id].Name
 }
 
-// names returns a function that returns the members' names without a lock, because the lock may be held during a write
-// to the manifest.
+// names returns a function that looks names up in a copy, so that its caller needs no lock.
 func (m *Member) names() func(id uint64) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()

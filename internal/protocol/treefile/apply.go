@@ -11,7 +11,7 @@ import (
 )
 
 // Step is one transaction of a plan. Each of its operations fails if its node has changed since the plan was made. Only
-// quotas have no version to check.
+// quotas and the counters of sequence nodes have no version to check.
 type Step struct {
 	ops   []op.Op
 	lines []int // of the file, for each operation
