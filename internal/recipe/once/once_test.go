@@ -140,3 +140,43 @@ func TestPeriods(t *testing.T) {
 		t.Errorf("a name with a slash: %v", err)
 	}
 }
+
+// TestMine checks that only the session that has started a run gets it, and only with its token.
+func TestMine(t *testing.T) {
+	w, ctx := recipetest.New(1), t.Context()
+	jobs := map[string]*once.Once{}
+	for _, who := range []string{"ann", "bob"} {
+		o, err := once.New(w.Open(), "job")
+		if err != nil {
+			t.Fatalf("New(job) = %v, want no error", err)
+		}
+		jobs[who] = o
+	}
+
+	run, err := jobs["ann"].Begin(ctx, "ann", time.Minute, false)
+	if err != nil {
+		t.Fatalf("ann's Begin = %v, want a run", err)
+	}
+
+	for _, x := range []struct {
+		who   string
+		token op.Zxid
+		owns  bool
+	}{
+		{"ann", 0, true},
+		{"ann", run.Token, true},
+		{"ann", run.Token - 1, false},
+		{"ann", run.Token + 1, false},
+		{"bob", 0, false},
+		{"bob", run.Token, false},
+		{"bob", run.Token + 1, false},
+	} {
+		got, err := jobs[x.who].Mine(ctx, x.token)
+		switch {
+		case x.owns && (err != nil || got.Token != run.Token):
+			t.Errorf("%s's Mine(%d) = %+v, %v; want ann's run %d", x.who, x.token, got, err, run.Token)
+		case !x.owns && !errors.Is(err, &op.Error{Code: op.NotHolder}):
+			t.Errorf("%s's Mine(%d) = %+v, %v; want not_holder, because ann has run %d", x.who, x.token, got, err, run.Token)
+		}
+	}
+}
