@@ -9,6 +9,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/scenariofile"
 )
 
 // TestScenarios runs conversations: requests as they go over the wire, and the responses. Commands besides "http":
@@ -26,7 +27,7 @@ func TestScenarios(t *testing.T) {
 			c.Super = frontend.Digest("root", "toor")
 		})
 		f.m.tell(func() { f.m.hurried = true })
-		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+		scenariofile.Run(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			return f.command(t, d)
 		})
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/scenariofile"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
@@ -60,17 +61,16 @@ func (s teamSetup) compare(t *testing.T, file string) {
 	_, nodes := s.place(string(text))
 	admin, team := s.start(t, file, nodes, true), s.start(t, file, nodes, false)
 
-	datadriven.RunTest(t, file, func(t *testing.T, d *datadriven.TestData) string {
+	scenariofile.Replay(t, file, func(t *testing.T, d *datadriven.TestData) {
 		want, got := admin.step(t, *d), team.step(t, *d)
 		if got != want {
-			t.Errorf("%s: the team got\n%s\nand the administrator\n%s", d.Pos, got, want)
+			t.Errorf("%s:\n%swant the administrator's response for the team too:\n%s", d.Pos, d, scenariofile.Diff(want, got))
 		}
 
 		// Otherwise both could fail alike, and the comparison would show nothing.
 		if strings.HasPrefix(d.Expected, "20") && !strings.HasPrefix(want, "20") {
-			t.Errorf("%s: the administrator got\n%s\nwant\n%s", d.Pos, want, d.Expected)
+			t.Errorf("%s:\n%swant a success for the administrator:\n%s", d.Pos, d, scenariofile.Diff(d.Expected, want))
 		}
-		return d.Expected
 	})
 }
 

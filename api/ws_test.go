@@ -18,6 +18,7 @@ import (
 	"github.com/coord-kv/coord/internal/front/ws"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/scenariofile"
 )
 
 // TestWebSocketScenarios runs conversations in JSON. Each shows the messages that are sent and the responses, up to that
@@ -39,7 +40,7 @@ func TestWebSocketScenarios(t *testing.T) {
 			c.Super = frontend.Digest("root", "toor")
 		})
 		w := &wsScenario{fixture: f, conns: map[string]*websocket.Conn{}}
-		datadriven.RunTest(t, path, w.command)
+		scenariofile.Run(t, path, w.command)
 	})
 }
 

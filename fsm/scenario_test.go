@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/scenariofile"
 )
 
 // TestScenarios runs testdata/scenarios. Each line below "do" is one request in its own batch, and all lines below
@@ -26,7 +27,7 @@ import (
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, file string) {
 		s := &scenario{t: t, m: initial(), wall: 1000, zxids: map[string]uint64{}}
-		datadriven.RunTest(t, file, s.run)
+		scenariofile.Run(t, file, s.run)
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/scenariofile"
 )
 
 // TestScenarios runs testdata/*.txt against a Tracker with ticks of 100 ms. Sessions have numbers. Commands:
@@ -25,7 +26,7 @@ import (
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		s := &scenario{Tracker: NewTracker(100 * time.Millisecond), known: make(map[op.SessionID]op.Expiry)}
-		datadriven.RunTest(t, path, s.run)
+		scenariofile.Run(t, path, s.run)
 	})
 }
 

@@ -14,13 +14,15 @@ import (
 	"time"
 
 	"github.com/cockroachdb/datadriven"
+
+	"github.com/coord-kv/coord/test/scenariofile"
 )
 
 // TestVerdicts shows how the results of runs change the status of a check:
 //
 //	check [pass-after=N] [fail-after=N]     the input is a line of runs: + success, ! warning, - failure
 func TestVerdicts(t *testing.T) {
-	datadriven.RunTest(t, "testdata/verdicts.txt", func(t *testing.T, d *datadriven.TestData) string {
+	scenariofile.Run(t, "testdata/verdicts.txt", func(t *testing.T, d *datadriven.TestData) string {
 		c := Check{Probe: func(context.Context) error { return nil }}
 		d.MaybeScanArgs(t, "pass-after", &c.PassAfter)
 		d.MaybeScanArgs(t, "fail-after", &c.FailAfter)

@@ -32,6 +32,7 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/health"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/scenariofile"
 	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/watch"
 )
@@ -186,7 +187,7 @@ func TestScenarios(t *testing.T) {
 		t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 		t.Setenv("COORD_TOKEN", "")
 		secret := ""
-		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+		scenariofile.Run(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			switch d.Cmd {
 			case "coord":
 				line, stdin, _ := strings.Cut(d.Input, "\n")
@@ -540,7 +541,7 @@ func TestMan(t *testing.T) {
 // TestReports shows what status says about clusters in trouble. Each line is one endpoint: "dead" with a port on which nobody
 // listens, or what the member there answers.
 func TestReports(t *testing.T) {
-	datadriven.RunTest(t, "testdata/reports.txt", func(t *testing.T, d *datadriven.TestData) string {
+	scenariofile.Run(t, "testdata/reports.txt", func(t *testing.T, d *datadriven.TestData) string {
 		args := []string{d.Cmd}
 		for _, a := range d.CmdArgs {
 			args = append(args, a.String())

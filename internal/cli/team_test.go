@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/coord-kv/coord/test/scenariofile"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
@@ -47,21 +48,20 @@ func TestScenariosAsTeam(t *testing.T) {
 			}
 			outputOf(t, "quotas set / --hard-count 200")
 
-			datadriven.RunTest(t, "testdata/scenarios/"+file+".txt", func(t *testing.T, d *datadriven.TestData) string {
+			scenariofile.Replay(t, "testdata/scenarios/"+file+".txt", func(t *testing.T, d *datadriven.TestData) {
 				line, stdin, _ := strings.Cut(d.Input, "\n")
 				t.Setenv("COORD_TOKEN", shop)
 				switch {
 				case d.Cmd == "env", strings.HasPrefix(line, "context "), strings.HasPrefix(line, "config explain"):
-					return d.Expected // these are about the command's own settings
+					return // these are about the command's own settings
 				case strings.HasPrefix(line, "limits "):
 					t.Setenv("COORD_TOKEN", ops)
 				}
 
 				got := execute(t.Context(), stdin, words(line)...).show()
 				if zxids.ReplaceAllString(got, "$2") != zxids.ReplaceAllString(d.Expected, "$2") {
-					t.Errorf("%s: coord %s: got\n%swant\n%s", d.Pos, line, got, d.Expected)
+					t.Errorf("%s: coord %s differs in more than zxids:\n%s", d.Pos, line, scenariofile.Diff(d.Expected, got))
 				}
-				return d.Expected
 			})
 		})
 	}

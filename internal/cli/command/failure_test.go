@@ -12,6 +12,7 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/scenariofile"
 )
 
 // TestClientFailed: hints refer to the command, not to the Go client.
@@ -31,7 +32,7 @@ func TestClientFailed(t *testing.T) {
 
 // TestCodes shows what each error code becomes: exit code and the third line.
 func TestCodes(t *testing.T) {
-	datadriven.RunTest(t, "testdata/codes.txt", func(t *testing.T, d *datadriven.TestData) string {
+	scenariofile.Run(t, "testdata/codes.txt", func(t *testing.T, d *datadriven.TestData) string {
 		var b strings.Builder
 		for _, code := range op.Codes() {
 			err := Failed(&op.Error{Code: code, Path: "/a/b", Detail: "why"}, "do it")

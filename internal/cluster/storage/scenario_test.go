@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/test/scenariofile"
 )
 
 // TestScenarios runs testdata/scenarios. The output of each command has its operations on the disk in order, and the
@@ -18,7 +19,7 @@ import (
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, file string) {
 		sc := &scenario{t: t, d: newDisk()}
-		datadriven.RunTest(t, file, func(t *testing.T, td *datadriven.TestData) string {
+		scenariofile.Run(t, file, func(t *testing.T, td *datadriven.TestData) string {
 			sc.t = t
 			result := sc.run(td)
 			if sc.quiet {

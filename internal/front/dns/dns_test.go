@@ -20,6 +20,7 @@ import (
 	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/internal/recipe/recipetest"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/scenariofile"
 	"github.com/coord-kv/coord/watch"
 )
 
@@ -110,7 +111,7 @@ func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		w := newWorld()
 		s := serve(t, Config{Source: w, random: inOrder, lookup: resolver(map[string]string{"backend.example.com": "10.0.0.9"})})
-		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string { return w.command(t, s, d) })
+		scenariofile.Run(t, path, func(t *testing.T, d *datadriven.TestData) string { return w.command(t, s, d) })
 	})
 }
 

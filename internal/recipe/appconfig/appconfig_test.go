@@ -18,6 +18,7 @@ import (
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/internal/recipe/recipetest"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/scenariofile"
 )
 
 var (
@@ -43,7 +44,7 @@ var (
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
 		p := &play{w: recipetest.New(1)}
-		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string { return p.command(t, d) })
+		scenariofile.Run(t, path, func(t *testing.T, d *datadriven.TestData) string { return p.command(t, d) })
 	})
 }
 

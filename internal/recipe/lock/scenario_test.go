@@ -15,6 +15,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/scenariofile"
 )
 
 // TestScenarios runs clients with the real state machine. Each command ends when no client can continue. Sessions have
@@ -39,7 +40,7 @@ import (
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		s := &scenario{world: newWorld(t), sessions: map[string]*conn{}, acts: map[string]*act{}}
-		datadriven.RunTest(t, path, s.command)
+		scenariofile.Run(t, path, s.command)
 	})
 }
 

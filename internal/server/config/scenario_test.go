@@ -11,6 +11,8 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 	"github.com/spf13/pflag"
+
+	"github.com/coord-kv/coord/test/scenariofile"
 )
 
 // TestScenarios runs testdata/scenarios. Commands:
@@ -23,7 +25,7 @@ func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
 		p := &player{t: t, file: filepath.Join(t.TempDir(), "coord.yaml"), home: t.TempDir()}
 		t.Setenv("HOME", p.home)
-		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+		scenariofile.Run(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			play := map[string]func(*datadriven.TestData) string{"file": p.playFile, "load": p.playLoad}[d.Cmd]
 			if play == nil {
 				t.Fatalf("%s: no such command %q", d.Pos, d.Cmd)

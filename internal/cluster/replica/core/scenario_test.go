@@ -18,6 +18,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/scenariofile"
 	"github.com/coord-kv/coord/watch"
 )
 
@@ -65,7 +66,7 @@ import (
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, file string) {
 		s := &scenario{sessions: map[string]*op.SessionInfo{}, names: map[op.SessionID]string{}}
-		datadriven.RunTest(t, file, func(t *testing.T, d *datadriven.TestData) string {
+		scenariofile.Run(t, file, func(t *testing.T, d *datadriven.TestData) string {
 			s.out.Reset()
 			s.t = t
 			if s.c != nil {
