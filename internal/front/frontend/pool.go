@@ -286,6 +286,8 @@ const burst = 200 * time.Millisecond
 
 // delay returns how long a client must wait before it uses one that it has just taken, so that it keeps to Rate. A client that is
 // alone harms nobody, and doesn't wait. What waits is held, so the share limits the delay.
+//
+// Connections have a rate because each new one costs CPU time, which their number doesn't limit.
 func (p *Pool) delay(c Client, now time.Time) (wait time.Duration) {
 	p.mu.Lock()
 	if len(p.held) > 1 && p.held[c] > 0 { // a client in a spare place may hold nothing
