@@ -116,6 +116,9 @@ func (d *Double) Filter() watch.Filter { return watch.Filter{Path: d.dir, Scope:
 // Enter waits until n members have entered. If ctx ends first, the member leaves again, at the latest when its session
 // ends. If the session has already entered, or the other members have another n, the error is node_exists. If another client
 // removes the member, it is not_holder.
+//
+// The calls don't return at the same instant, because each participant learns of the last arrival
+// from the cluster member that it is connected to.
 func (d *Double) Enter(ctx context.Context) error { return d.EnterOrResume(ctx, nil) }
 
 // Adopter takes over a node that an earlier request of the session has created. begun says that its round has begun.

@@ -39,7 +39,8 @@ import (
 // leader or the successor is one of them, the transfer is forced: it deletes that node at once. So
 // is the transfer of an operator who may not create the timer.
 
-// minGrace is the shortest grace period.
+// minGrace is the shortest grace period. `coord elect` asks for its session's TTL on top of the
+// time to stop and resign, because a paused leader notices the transfer late.
 const minGrace = op.DefaultSessionTimeout
 
 // ErrHandover is the cause of a not_holder if a transfer has asked the leader to resign.

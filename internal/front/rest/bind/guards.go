@@ -2,6 +2,9 @@ package bind
 
 // EmptyGuard is the reason if an ETag, a token or an idempotency key is empty. It usually comes
 // from a variable that a failed step has left unset, so it must not count as absent.
+//
+// An empty ETag is still ignored beside another condition or a null version, because some programs
+// also send the fields that they don't use.
 const EmptyGuard = "is empty, so it can't guard the write; give it a value, or leave it out"
 
 // RefuseEmptyGuard records a fault if a field is the empty string. The field must still be read.
