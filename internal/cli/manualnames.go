@@ -42,9 +42,10 @@ func linkedPlace(link string) place {
 // or a name, in the singular or plural, and the others a section. The last resort is the only page
 // whose title has the first word, or else the only one whose topics have it.
 func placesByTitle(words []string, moved map[string]string) (places []place) {
+	const maxTitleWords = 20 // without it, the time would grow with the square of a pasted text
 	titles := pageTitles()
 
-	for n := len(words); n > 0; n-- {
+	for n := min(len(words), maxTitleWords); n > 0; n-- {
 		typed := slug(strings.Join(words[:n], " "))
 		if link := cmp.Or(moved[typed], moved[singular(typed)]); link != "" {
 			places = append(places, place{manual.Name(link), words[n:]})
