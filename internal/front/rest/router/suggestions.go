@@ -90,7 +90,7 @@ func (rt *Route) NoParameter(name string) string {
 	case meant != "":
 		return none + "; did you mean " + meant + "?"
 	case len(here) > 0:
-		return none + ", but " + strings.Join(here, ", ")
+		return none + "; this route has " + strings.Join(here, ", ")
 	}
 	return "there are no parameters here"
 }
