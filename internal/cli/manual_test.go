@@ -167,6 +167,7 @@ func TestManualMergedPages(t *testing.T) {
 		"fencing.md#the-paused-holder":        "## The paused holder",
 		"go-reference Phases of a session":    "`Suspended`",
 		"Guarantees of the recipes":           "## The promises",
+		"teams.md#choose-the-values":          "quota",
 		"python.md#forks-and-asyncio":         "`forked`",
 		"cli Common flags":                    "--fence",
 		"lab":                                 "`stale-read`",

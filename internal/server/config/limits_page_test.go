@@ -62,9 +62,9 @@ func limitTables(t *testing.T) map[string][][]any {
 		"member": {
 			{"option", "default", "limits", "beyond it"},
 			option("max-connections", "connections of one client", "429 or 503, and closed"),
-			option("max-connections-per-ip", "the same, even if more are free", "429 or 503, and closed"),
+			option("max-connections-per-ip", "connections of one client, as a lower limit; by default there is none", "429 or 503, and closed"),
 			option("max-connect-rate", "new connections of one client each second", "[they wait](#new-connections)"),
-			option("max-requests", "requests in progress of one client, and as many whose body hasn't arrived", op.Overloaded),
+			option("max-requests", "requests in progress of one client; separately, its requests whose body is still arriving", op.Overloaded),
 			option("max-watches", "long polls, event streams and waiting lock requests of one client", op.Overloaded),
 			option("max-subscriptions", "[watches](#watches) of one client; by default it depends on the memory", "`overloaded`; a ZooKeeper client is disconnected"),
 			option("max-body-memory", "request bodies of one client", op.Overloaded),
