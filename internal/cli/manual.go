@@ -25,7 +25,7 @@ PAGE may also be a title, the target of a link, such as backup.md#restore-a-clus
 Links of earlier releases lead to the text's new place. In the changelog, SECTION may be the number of a release.
 
 A typo in PAGE is forgiven. Other words are a search, which may be a whole question: the command lists the ten sections
-that match best, and exits with 3. The search leaves out the changelog. Put a question in quotes if it has a flag.
+that match best, and exits with 3. The search leaves out the changelog. Put -- before a question that has a flag.
 
 For a browser, with pictures and a search, the packages install the manual as /usr/share/doc/coord/manual/index.html.`,
 		Example: "  coord manual\n  coord manual locks | less\n  coord manual runbooks CoordNoLeader\n  coord manual errors stale_token\n  coord manual changelog 0.9\n  coord manual how do I restore a backup",
