@@ -129,7 +129,7 @@ func TestManualSearch(t *testing.T) {
 		"leader fails":    "performance when-the-leader-fails", // one title has "leader"
 
 		// No section has all the words of these.
-		"How do I restore a backup?":      "backup restore-a-cluster",
+		"How do I restore a backup?":             "backup restore-a-cluster",
 		"what are the steps to replace a member": "members replace",
 	} {
 		r := execute(t.Context(), "", strings.Fields("manual "+words)...)
