@@ -28,16 +28,24 @@ func TestWaitOutlivesOutage(t *testing.T) {
 		waiters = append(waiters, c.talking(append(args, "--ttl", "4s", "--", "echo", "got it")...))
 	}
 	// awaitSessions waits until each waiter has a session that is newer than the session after, and returns the last one.
+	// A session counts once it has a node. Before that, the response that opens it may still be on its
+	// way, and a command that has never had a session doesn't report a lost one.
 	awaitSessions := func(after string) (last string) {
 		for ; t.Context().Err() == nil; time.Sleep(20 * time.Millisecond) { // polls a service
 			text, _ := m.must(t, "GET", "/v1/sessions", "", nil)
-			var all struct{ Sessions []struct{ ID, TTL string } }
+			var all struct {
+				Sessions []struct {
+					ID, TTL    string
+					Ephemerals int
+				}
+			}
 			if err := json.Unmarshal([]byte(text), &all); err != nil {
 				t.Fatal(err)
 			}
 			n := 0
 			for _, s := range all.Sessions {
-				if s.TTL == "4s" && (len(s.ID) > len(after) || (len(s.ID) == len(after) && s.ID > after)) {
+				isNewer := len(s.ID) > len(after) || (len(s.ID) == len(after) && s.ID > after)
+				if s.TTL == "4s" && isNewer && s.Ephemerals > 0 {
 					n, last = n+1, s.ID
 				}
 			}
