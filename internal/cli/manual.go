@@ -176,8 +176,6 @@ func manualContents() (string, error) {
 	return strings.TrimSpace(b.String()) + "\n\nUse \"coord manual PAGE\" to read a page.\n", nil
 }
 
-var heading = regexp.MustCompile(`^(#+) (.+)`)
-
 // passage is a heading with its text, up to the next heading of any depth.
 type passage struct {
 	depth        int
@@ -193,13 +191,14 @@ func passages(page string) (all []passage) {
 		if strings.HasPrefix(line, "```") {
 			inBlock = !inBlock
 		}
-		if m := heading.FindStringSubmatch(line); m != nil && !inBlock {
-			anchor := slug(m[2])
+		title := strings.TrimLeft(line, "#")
+		if depth := len(line) - len(title); depth > 0 && strings.HasPrefix(title, " ") && !inBlock {
+			anchor := slug(title)
 			seen[anchor]++
 			if n := seen[anchor]; n > 1 {
 				anchor = fmt.Sprintf("%s-%d", anchor, n-1)
 			}
-			all = append(all, passage{depth: len(m[1]), anchor: anchor})
+			all = append(all, passage{depth: depth, anchor: anchor})
 			start = end
 		}
 

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 
 	"github.com/coord-kv/coord/docs"
@@ -55,8 +56,8 @@ type searchedSection struct {
 var linkTarget = regexp.MustCompile(`\]\([^)\s]*\)`)
 
 // searchedSections leaves out the changelog, because its history would crowd out the pages that
-// describe this release.
-func searchedSections() (sections []searchedSection) {
+// describe this release. Its callers share the result, and must not change it.
+var searchedSections = sync.OnceValue(func() (sections []searchedSection) {
 	files, _ := fs.Glob(docs.Pages, "[a-z]*.md") // the pattern is valid
 	for _, file := range files {
 		page := manual.Name(file)
@@ -75,7 +76,7 @@ func searchedSections() (sections []searchedSection) {
 		}
 	}
 	return sections
-}
+})
 
 // frequency counts a term in the section. A mention counts less in a long text, but a heading names
 // the subject however long its text is.
@@ -97,7 +98,7 @@ func (s searchedSection) frequency(term string) float64 {
 func searchManual(words []string) []searchedSection {
 	const saturation = 3 // with the usual 1.2, a mention in passing counts almost like a heading
 
-	sections := searchedSections()
+	sections := slices.Clone(searchedSections())
 	frequencies := make([]float64, len(sections))
 	weights := searchTerms(words)
 	for _, term := range slices.Sorted(maps.Keys(weights)) { // the order of a sum can decide a tie
