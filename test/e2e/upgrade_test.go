@@ -35,6 +35,7 @@ var releases = []release{
 	{"0.8", 8, 12, true},
 	{"0.9", 9, 12, true},
 	{"0.10", 10, 12, true},
+	{"0.11", 11, 12, true},
 }
 
 // TestUpgrade upgrades a cluster of the last release one member at a time while clients write, goes back with one member, and

@@ -18,7 +18,7 @@ import (
 )
 
 // LastRelease is the version of the newest release.
-const LastRelease = "0.10"
+const LastRelease = "0.11"
 
 var commits = map[string]string{
 	"0.1":  "220fabb77605012db006b3c324d0bd2a70e0004d",
@@ -31,6 +31,7 @@ var commits = map[string]string{
 	"0.8":  "428131c6701bf7cdf1c067e98a422122e3728138",
 	"0.9":  "9ef1ccb27e1f5e1b99ce9683d969ff3eb3fdfdef",
 	"0.10": "08c04dc7ddcfecd90307253cb839211c5e3cf051",
+	"0.11": "03dc86f3bc890fe9245755a0b76d6195df9aac96",
 }
 
 // ReleaseCommit returns the hash of an earlier release, or "" if there is no such release.
