@@ -57,6 +57,11 @@ const (
 	SequenceExhausted
 	Unsupported
 	Internal
+	NotDue
+	AlreadyRunning
+	Overdue
+	StillClosed
+	MixedClusters
 	numCodes
 )
 
@@ -74,6 +79,8 @@ var codeNames = [numCodes]string{
 	OutcomeUnknown: "outcome_unknown", Timeout: "timeout", KeyMismatch: "key_mismatch", WindowFull: "window_full",
 	OutOfOrder: "out_of_order", FutureZxid: "future_zxid", MixedDialect: "mixed_dialect", Superseded: "superseded",
 	SequenceExhausted: "sequence_exhausted", Unsupported: "unsupported", Internal: "internal",
+	NotDue: "not_due", AlreadyRunning: "already_running", Overdue: "overdue",
+	StillClosed: "still_closed", MixedClusters: "mixed_clusters",
 }
 
 // String returns the code's stable name, such as "no_node".

@@ -168,6 +168,36 @@ var table = map[op.Code]Info{
 		Command: "wait for it, or try again later",
 		Go:      "Wait for the lock, or try again later.",
 	},
+	op.NotDue: {
+		Title: "The job has had its run in this period", Status: 409, Exit: 4, Retry: Eventually,
+		HTTP:    "Skip the job. GET /v1/once/{name} shows its last run.",
+		Command: "skip the job; coord once ls shows its last run",
+		Go:      "Skip the job.",
+	},
+	op.AlreadyRunning: {
+		Title: "The job is running", Status: 409, Exit: 4, Retry: Eventually,
+		HTTP:    "Skip the job. GET /v1/once/{name} shows who runs it.",
+		Command: "skip the job; coord once ls shows who runs it",
+		Go:      "Skip the job.",
+	},
+	op.Overdue: {
+		Title: "An earlier run of the job hasn't ended in time", Status: 409, Exit: 4, Retry: Eventually,
+		HTTP:    "Report the failure. If that run hangs, stop it with DELETE /v1/nodes/once/{name}/run.",
+		Command: "if that run hangs, delete its node; coord once ls shows who runs it",
+		Go:      "Report the failure. If that run hangs, stop it by deleting its node.",
+	},
+	op.StillClosed: {
+		Title: "The barrier or latch hasn't opened in time", Status: 409, Exit: 4, Retry: Eventually,
+		HTTP:    "Send the request again to wait longer. Without ?wait, it shows the state.",
+		Command: "wait longer, or try again later",
+		Go:      "Wait longer, or try again later.",
+	},
+	op.MixedClusters: {
+		Title: "The endpoints belong to different clusters", Status: 400, Exit: 2,
+		HTTP:    "Give the client only members of one cluster. Only clients report this error.",
+		Command: "list only members of one cluster in --endpoints, COORD_ENDPOINTS or the context",
+		Go:      "Give WithEndpoints or COORD_ENDPOINTS only members of one cluster.",
+	},
 	op.NotHolder: {
 		Title: "Not the holder", Status: 409, Exit: 4, ZooKeeper: -102,
 		HTTP:    "The grant has ended, or was never yours. Stop the work that needs it, and acquire it again.",
