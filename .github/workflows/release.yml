@@ -8,7 +8,7 @@ on:
   workflow_dispatch:
     inputs:
       version:
-        description: "The tag that this commit is to get, such as v0.11.0"
+        description: "The tag that this commit is to get, such as v0.12.0"
         required: true
 
 permissions:

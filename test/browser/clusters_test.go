@@ -172,7 +172,6 @@ func TestStorageBelongsToOneCluster(t *testing.T) {
 
 	p := open(t, proxy.URL+"/prod/ui/")
 	p.signIn(token)
-	eval[bool](p, "!sessionStorage.setItem('authorization', 'as release 0.10 has kept it')")
 	visit := func(prefix string, cluster *member, user string) {
 		p.do(chromedp.Navigate("about:blank"), chromedp.Navigate(proxy.URL+prefix+"/ui/#access"))
 		p.see(".home", prefix+cluster.shortID())

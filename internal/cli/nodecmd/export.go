@@ -17,7 +17,6 @@ import (
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/manual"
 	"github.com/coord-kv/coord/internal/protocol/treefile"
-	"github.com/coord-kv/coord/op"
 )
 
 func newExport(g *command.Globals) *cobra.Command {
@@ -89,12 +88,7 @@ func export(ctx context.Context, a *command.Invocation, args []string, in *spec.
 func fetchFile(ctx context.Context, a *command.Invocation, in *spec.Export) (text []byte, err error) {
 	if in.At == "" {
 		in.PrefixQuotas = treefile.MayHavePrefixes(in.Path)
-		text, err = download(ctx, a, exportRequest(a, in), in.Path)
-		if in.PrefixQuotas && errors.Is(err, &op.Error{Code: op.UnknownField}) { // members of release 0.10 have none
-			in.PrefixQuotas = false
-			return download(ctx, a, exportRequest(a, in), in.Path)
-		}
-		return text, err
+		return download(ctx, a, exportRequest(a, in), in.Path)
 	}
 
 	err = withJournal(ctx, a, in.Path, true, func(a *command.Invocation) (err error) {

@@ -11,10 +11,8 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/protocol/manual"
 	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/internal/protocol/rulekey"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -122,9 +120,6 @@ func quotaFailed(a *command.Invocation, err error, verb, path string, prefix boo
 		out.Next, out.Again = a.Again("prefix"), true
 	case prefix && is(op.BadPath):
 		out.Next = "coord quotas set --help"
-	case prefix && is(op.Unsupported): // members of release 0.10 lack the route, and don't say why
-		out.Why = fmt.Sprintf("%s: the quota of a prefix needs members of release 0.11, and state version %d", op.Unsupported, stateversion.PrefixQuotas)
-		out.Next = manual.Ref("docs/upgrading.md")
 	}
 	return out
 }

@@ -151,17 +151,8 @@ func adviseOnTaken(ctx context.Context, a *command.Invocation, name, id string) 
 }
 
 func notFailed(err error, in *spec.Aside) error {
-	tooOld := in.Token != 0 && isAny(err, op.UnknownField) // from members of release 0.10
-	if tooOld {
-		err = op.Errorf(op.Unsupported, "the member's release can't check --token, so nothing was changed")
-	}
-
 	failure := command.Failed(err, "fail item %s of queue %q", in.Item, in.Name)
-	switch {
-	case tooOld:
-		next := "upgrade the members, or check who has the item and leave out --token: "
-		return withNextStep(failure, next+command.Proposal("queues show", in.Name), op.Unsupported)
-	case isAny(err, op.QuotaExceeded):
+	if isAny(err, op.QuotaExceeded) {
 		return withNextStep(failure, command.Proposal("queues failed", in.Name), op.QuotaExceeded)
 	}
 	return withNextStep(failure, command.Proposal("queues show", in.Name), op.NoNode, op.NotHolder)

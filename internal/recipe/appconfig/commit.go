@@ -96,7 +96,7 @@ func (s *Settings) commit(ctx context.Context, app string, x Change, complete fu
 func (s *Settings) giveWay(ctx context.Context, refusal *op.Error, c *current, plan func() ([]op.Op, error)) (*op.Result, error) {
 	r, _ := s.conn.(attempt.Repeating)
 	switch repeats := attempt.Repeats(s.conn); {
-	// Members of release 0.10 would answer a repetition with the refusal, although it was applied.
+	// At a lower state version, a repetition would get the refusal, although it was applied.
 	case repeats && r.StateVersion() < stateversion.VersionsGiveWay:
 		return nil, refusal
 	// The refusal is that of an earlier request with this key. Fetch the result of its next

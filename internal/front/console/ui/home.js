@@ -12,8 +12,8 @@ export const home = new Store('')
 export const stranger = new Store('')
 
 /**
- * Reports whether a member belongs to the page's cluster. Members of release 0.10 name no cluster,
- * and a new member has none yet, so these may belong to any.
+ * Reports whether a member belongs to the page's cluster. A new member has none yet, so it may
+ * belong to any.
  * @param {Pulse} pulse
  */
 export function isHome({ cluster, member }) {
@@ -21,8 +21,7 @@ export function isHome({ cluster, member }) {
 
   stranger.set(cluster === home.value ? ''
     : cluster ? `Another cluster answers at this address: ${cluster}.`
-    : cluster === '' ? `${member} answers at this address, but hasn’t joined a cluster.`
-    : `${member} answers at this address, but its release is too old to name its cluster.`)
+    : `${member} answers at this address, but hasn’t joined a cluster.`)
   return !stranger.value
 }
 

@@ -10,9 +10,6 @@ export const position = new Store('')
 // The Authorization header of all requests. A cookie would also be sent to other ports of this host.
 export const authorization = stored(sessionStorage, 'authorization')
 
-// Pages from members of release 0.10 keep a token here, and send it to every cluster of the host.
-sessionStorage.removeItem('authorization')
-
 const maxSilence = 20_000 // ms without an answer after which the connection is replaced
 const maxRequestLine = 32 << 10
 

@@ -24,7 +24,7 @@ type Answer<T> = Live<T> & { status: number; tag?: string }
 type Page<T> = { rows: T[]; offset: number; total: number; hidden: number }
 type Column<T> = { title: string; cell: (row: T) => Content; width?: number | string; class?: string }
 type Hit = { screen: string; name: string; label: string }
-type Pulse = { cluster?: string; member: string; now: number; current: boolean; lab: boolean }
+type Pulse = { cluster: string; member: string; now: number; current: boolean; lab: boolean }
 
 type Health = {
   status: 'healthy' | 'degraded' | 'no_quorum' | 'could_not_tell'

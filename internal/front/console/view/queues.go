@@ -105,8 +105,8 @@ func failedPage(ctx context.Context, x handler.Request, q *Query) (out page[spec
 func queueItems(ctx context.Context, x handler.Request, q *Query) (any, error) {
 	info, errInfo := readQueue(ctx, x, q.Name, new(20*maxChecked))
 
-	// Only open pages from members of release 0.10 use the rows. Every page shows the error here.
-	failed, errFailed := failedPage(ctx, x, q)
+	// The page has another view for the failed items, but shows its error here.
+	_, errFailed := failedPage(ctx, x, q)
 	if err := cmp.Or(errInfo, errFailed); err != nil {
 		return nil, err
 	}
@@ -123,5 +123,5 @@ func queueItems(ctx context.Context, x handler.Request, q *Query) (any, error) {
 			"token": i.Claim,
 		}, err
 	})
-	return map[string]any{"info": info, "items": items.Rows, "failed": failed.Rows}, cmp.Or(recipe.Unless(errOthers, op.NoNode), err)
+	return map[string]any{"info": info, "items": items.Rows}, cmp.Or(recipe.Unless(errOthers, op.NoNode), err)
 }
