@@ -426,9 +426,9 @@ func TestConsoleHungWork(t *testing.T) {
 	} {
 		c.want(201, "", "PUT /v1/nodes/once/"+name+"/last?parents "+record)
 	}
-	for job, node := range map[string]string{"i": "period", "j": "run", "k": ""} {
+	for job, node := range map[string]string{"i": "period deadline", "j": "run", "k": ""} {
 		c.want(201, "", "POST /v1/once/"+job+"?every=24h&ttl=1h")
-		if node != "" {
+		for node := range strings.FieldsSeq(node) {
 			c.want(200, "", "DELETE /v1/nodes/once/"+job+"/"+node)
 		}
 	}

@@ -22,9 +22,9 @@ var (
 		Method: "POST", Path: "/v1/once/{id}", ID: "beginOnce", Headers: InSession,
 		Summary: "Begin a run, unless the job has run in this period",
 		Detail: "A client that gets 201 runs the job, and then sends `end` or `fail`. Without `Coord-Session`, a lease is made for the " +
-			"run. It ends after `ttl`, unless it is kept alive at `renew`. If the session ends first, the next client that asks runs the job.",
+			"run. It ends after `ttl`, unless it is kept alive at `renew`. If the session ends first, the next client that asks runs the job. " +
+			"Any other client gets 409: `not_due` or `already_running` if there is nothing to do, and `overdue` if an earlier run may hang.",
 		Status: 201, Answer: "The client runs the job. Its token is higher than that of any earlier run.",
-		Also: Response{Status: 200, Answer: "There is nothing to do.", Out: NotBegun{}},
 	})
 	EndOnce = newRoute[OnceResult, OnceFinished](Info{
 		Method: "POST", Path: "/v1/once/{id}/end", ID: "endOnce", Headers: releasing, ManualKey: true,
@@ -50,7 +50,7 @@ type OnceNames struct {
 // Begin has the parameters of BeginOnce.
 type Begin struct {
 	Named
-	Every      time.Duration `json:"every" required:"true" doc:"length of the period, such as 23h, from the beginning of its run"`
+	Every      time.Duration `json:"every" required:"true" doc:"interval of the job's schedule, such as 24h; for an uneven schedule, its shortest gap"`
 	Owner      string        `json:"owner" doc:"who runs the job, for the record (default: the session's ID)"`
 	AtMostOnce bool          `json:"at_most_once" doc:"don't repeat a run of this period whose session has ended"`
 	TTL        time.Duration `json:"ttl" doc:"timeout of the session that is made if the request has none (default: 15s)"`
@@ -84,7 +84,7 @@ type OnceRun struct {
 	Token   op.Zxid      `json:"token"`
 	Session op.SessionID `json:"session"`
 	Since   op.Time      `json:"since"`
-	Overdue bool         `json:"overdue,omitempty" doc:"the run has outlasted its period, so later starts are skipped"`
+	Overdue bool         `json:"overdue,omitempty" doc:"the run has lasted for 23/24 of its interval, so later starts fail"`
 }
 
 // OnceRecord is a run that has ended.
@@ -104,18 +104,6 @@ type Begun struct {
 	Token op.Zxid `json:"token"`
 	Owner string  `json:"owner"`
 	Lease
-}
-
-// NotBegun says why there is nothing to do.
-type NotBegun struct {
-	Once  string      `json:"once"`
-	Begun bool        `json:"begun" enum:"false"`
-	State string      `json:"state" enum:"running,done,unfinished"`
-	Owner string      `json:"owner" doc:"who runs the job, or has run it"`
-	Since op.Time     `json:"since" doc:"when that run began"`
-	Last  *OnceRecord `json:"last,omitempty"`
-
-	Overdue bool `json:"overdue,omitempty" doc:"the run in progress has outlasted its period; warn, because it may hang"`
 }
 
 // OnceFinished confirms the end of a run.

@@ -35,13 +35,9 @@ func Example() {
 		}
 		defer session.Close(ctx)
 
-		err = once.New(session, "backup", 23*time.Hour, once.Owner("host-1")).Do(ctx, backUp)
-		switch {
-		case errors.Is(err, once.ErrDone):
+		err = once.New(session, "backup", 24*time.Hour, once.Owner("host-1")).Do(ctx, backUp)
+		if errors.Is(err, once.ErrDone) || errors.Is(err, once.ErrRunning) {
 			fmt.Println("nothing to do")
-			return nil
-		case errors.Is(err, once.ErrRunning):
-			log.Print(err) // says if that run has outlasted its period, and so may hang
 			return nil
 		}
 		return err

@@ -1,14 +1,15 @@
 // Package once runs a job once in a period, on the first machine that tries, such as a nightly cron job that starts on
 // several machines.
 //
-//	job := once.New(session, "backup", 23*time.Hour)
+//	job := once.New(session, "backup", 24*time.Hour)
 //	err := job.Do(ctx, backup) // ErrDone or ErrRunning: another client has run it, or is running it
 //
 // # Guarantees
 //
 //   - At most one client at a time runs the job, and its session was alive at the start.
-//   - A job that has finished isn't started again in the same period. The period begins at the start of the run, and is
-//     measured by the cluster. It includes the time in which the cluster is off.
+//   - A job that has finished isn't started again in the same period. A period ends three
+//     quarters of the interval after its run began, or 23/24 of it after the previous period,
+//     whichever is later. The cluster measures it, including the time in which the cluster is off.
 //   - If the session of a running client ends, the next client starts the job again, so it is done at least once. With
 //     AtMostOnce, nobody starts it again before the end of the period.
 //   - The record of the last finished run is stored: who ran it, when, and with which result.
@@ -18,11 +19,8 @@
 // The package can't stop a process. The context of a run ends when the run is lost, but a suspended process may
 // continue after another client has started the job. Protect important writes with the fencing token of a lock.
 //
-// A job that hangs keeps its run, so all later starts get ErrRunning. Once the run has outlasted
-// its period, the error says so, and the client logs a warning; see coord.WithLogger.
-//
-// If the next attempt comes before the end of the period, it is skipped. Make the period a little shorter than the
-// interval of the schedule, so that a clock that is a second early does no harm.
+// A job that hangs keeps its run, so later starts get ErrRunning, and after 23/24 of the interval
+// ErrOverdue. Report that one as a failure.
 //
 // The records stay below /once. The same is available with the command coord once.
 package once
@@ -45,9 +43,10 @@ import (
 var (
 	ErrDone    = errors.New("once: already run in this period")
 	ErrRunning = errors.New("once: already running")
+	ErrOverdue = errors.New("once: an earlier run is overdue") // it may hang; this isn't ErrRunning
 )
 
-// notNow wraps ErrDone or ErrRunning, and describes the run.
+// notNow wraps one of these errors, and describes the run.
 type notNow struct {
 	is error
 	t  *once.Taken
@@ -62,7 +61,6 @@ func (e *notNow) As(target any) bool { return errors.As(e.t, target) }
 // Once is a job that runs once in a period. It needs no closing, and is safe for concurrent use.
 type Once struct {
 	s     *coord.Session
-	name  string
 	o     *once.Once
 	err   error
 	every time.Duration
@@ -84,10 +82,11 @@ func Owner(name string) Option { return func(o *options) { o.owner = name } }
 // or in Do by a panic or the end of the function's context.
 func AtMostOnce() Option { return func(o *options) { o.atMostOnce = true } }
 
-// New returns the job with this name, which is one path segment. every is the length of its periods, at least 1 ms and
-// in whole milliseconds. An invalid name or period is reported by the methods.
+// New returns the job with this name, which is one path segment. every is the interval of its
+// schedule, or the shortest gap of an uneven one: at least 1 ms, in whole milliseconds. An invalid
+// name or interval is reported by the methods.
 func New(s *coord.Session, name string, every time.Duration, opts ...Option) *Once {
-	o := &Once{s: s, name: name, every: every, conf: options{owner: s.ID()}}
+	o := &Once{s: s, every: every, conf: options{owner: s.ID()}}
 	for _, opt := range opts {
 		opt(&o.conf)
 	}
@@ -102,8 +101,9 @@ type Run struct {
 	held *hold.Watched
 }
 
-// Begin starts a run. Call End or Fail to finish it. The error is ErrDone or ErrRunning if the job must not be started
-// now. If ctx ends first, a run that begins nevertheless is undone, and doesn't count.
+// Begin starts a run. Call End or Fail to finish it. The error is ErrDone, ErrRunning or ErrOverdue
+// if the job must not be started now. If ctx ends first, a run that begins nevertheless is undone,
+// and doesn't count.
 func (o *Once) Begin(ctx context.Context) (*Run, error) {
 	if o.err != nil {
 		return nil, o.err
@@ -118,12 +118,11 @@ func (o *Once) Begin(ctx context.Context) (*Run, error) {
 	}, func(ctx context.Context, r *once.Run) error { return r.Undo(ctx) })
 	if t, ok := errors.AsType[*once.Taken](err); ok {
 		is := ErrDone
-		if t.Running {
+		switch {
+		case t.Overdue:
+			is = ErrOverdue
+		case t.Running:
 			is = ErrRunning
-		}
-		if t.Overdue {
-			recipe.Log(o.s.Conn()).Warn("skipped a job whose run has outlasted its period, and may hang",
-				"job", o.name, "owner", t.Owner, "since", t.Since.Std())
 		}
 		return nil, &notNow{is, t}
 	}
@@ -166,7 +165,7 @@ func (r *Run) abandon(ctx context.Context) error {
 // or returns an error after its context has ended. With AtMostOnce, such an error leaves the run
 // unfinished, as the end of the session does, so Last doesn't report it.
 //
-// The error is ErrDone or ErrRunning if the job must not be started now.
+// The error is ErrDone, ErrRunning or ErrOverdue if the job must not be started now.
 func (o *Once) Do(ctx context.Context, f func(context.Context) error) (err error) {
 	run, err := o.Begin(ctx)
 	if err != nil {

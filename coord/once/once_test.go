@@ -3,7 +3,6 @@ package once_test
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -62,27 +61,22 @@ func TestOnce(t *testing.T) {
 	})
 }
 
-// TestOverdueRun: a start that is skipped logs a warning, but only after the period of the run.
+// TestOverdueRun: a program that takes ErrRunning for "nothing to do" notices a run that hangs.
 func TestOverdueRun(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {
 		ctx := w.Context()
 		clustertest.Must(once.New(w.Session(), "job", time.Minute, once.Owner("web-2")).Begin(ctx))
-		var log strings.Builder
-		warnings := slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})
-		s := clustertest.Must(w.Cluster.Client(w.T, coord.WithLogger(slog.New(warnings))).Session(ctx))
-		job := once.New(s, "job", time.Minute)
+		job := once.New(w.Session(), "job", time.Minute)
 
-		if err := job.Do(ctx, nil); !errors.Is(err, once.ErrRunning) || log.Len() > 0 {
-			t.Errorf("within the period: %v, with the log %q; want ErrRunning and no log", err, &log)
+		time.Sleep(55 * time.Second) // virtual
+		if err := job.Do(ctx, nil); !errors.Is(err, once.ErrRunning) {
+			t.Errorf("Do after 55 s = %v, want ErrRunning", err)
 		}
 
-		time.Sleep(2 * time.Minute) // virtual
+		time.Sleep(5 * time.Second)
 		err := job.Do(ctx, nil)
-		if !errors.Is(err, once.ErrRunning) || !strings.Contains(err.Error(), "longer than its period") {
-			t.Errorf("after the period: %v, want ErrRunning with that fact", err)
-		}
-		if !strings.Contains(log.String(), "job=job owner=web-2") {
-			t.Errorf("after the period, the log is %q, want a warning with the job and its owner", &log)
+		if !errors.Is(err, once.ErrOverdue) || errors.Is(err, once.ErrRunning) || !strings.Contains(err.Error(), "web-2") {
+			t.Errorf("Do after 60 s = %v, want only ErrOverdue, with the owner", err)
 		}
 	})
 }

@@ -294,7 +294,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "A run in {{ $labels.job }} began {{ $value | humanizeDuration }} ago and has outlasted its period: later starts are skipped."
+          summary: "A run in {{ $labels.job }} began {{ $value | humanizeDuration }} ago and is overdue: later starts fail."
           runbook: coord manual runbooks CoordJobOverdue
           runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordjoboverdue
       - alert: CoordJobFailed

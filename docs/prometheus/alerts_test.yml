@@ -706,7 +706,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: coord}
             exp_annotations:
-              summary: "A run in coord began 23h 20m 0s ago and has outlasted its period: later starts are skipped."
+              summary: "A run in coord began 23h 20m 0s ago and is overdue: later starts fail."
               runbook: coord manual runbooks CoordJobOverdue
               runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordjoboverdue
       - eval_time: 20m

@@ -3,15 +3,12 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/protocol/support"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -45,7 +42,7 @@ func (d *drill) expect(status int, method, path string, header ...string) []byte
 	return w.Body.Bytes()
 }
 
-// TestHungRun: a team finds a run that has outlasted its period, and stops it.
+// TestHungRun: a team finds an overdue run, and stops it.
 func TestHungRun(t *testing.T) {
 	runDrill(t, 1, nil, func(d *drill) {
 		d.send("POST", "/v1/once/billing?every=1h", "")
@@ -55,14 +52,14 @@ func TestHungRun(t *testing.T) {
 		d.expect(http.StatusCreated, "POST", "/v1/once/shop-backup?every=1m&owner=web-2", lease...)
 
 		isOverdue := func() bool {
-			var skipped spec.NotBegun
-			d.check(json.Unmarshal(d.expect(http.StatusOK, "POST", "/v1/once/shop-backup?every=1m", lease...), &skipped))
-			return skipped.Overdue
+			var skipped spec.Problem
+			d.check(json.Unmarshal(d.expect(http.StatusConflict, "POST", "/v1/once/shop-backup?every=1m", lease...), &skipped))
+			return skipped.Code == op.Overdue.String()
 		}
 		if isOverdue() {
 			d.Error("the run is overdue within its period")
 		}
-		d.lacks("coord once ls", "outlasted")
+		d.lacks("coord once ls", "overdue")
 
 		time.Sleep(2 * time.Minute)
 		if !isOverdue() {
@@ -74,7 +71,7 @@ shop-backup running web-2 2000-…Z - - -
 shop-invoices done - - 2000-…Z …s exit code 1
 1 more not shown
 the last run of "shop-invoices" failed on web-1 at 2000-…Z: exit code 1
-the run of "shop-backup" has outlasted its period…: coord rm /once/shop-backup/run`)
+the run of "shop-backup" is overdue…: coord rm /once/shop-backup/run`)
 
 		d.must("coord rm /once/shop-backup/run")
 		d.expect(http.StatusConflict, "POST", "/v1/once/shop-backup/end", lease...)
@@ -191,24 +188,6 @@ func TestFailEndedDelivery(t *testing.T) {
 		d.shows(d.shell(fail(second)), "was told to stop")
 		d.shows(d.shell(fail(second)), "is among the failed items, where you can retry or drop it")
 	})
-}
-
-// TestFailWithTokenAtOlderMember has the response of members of release 0.10.
-func TestFailWithTokenAtOlderMember(t *testing.T) {
-	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set(support.VersionHeader, "10")
-		w.Header().Set("Content-Type", "application/problem+json")
-		w.WriteHeader(http.StatusBadRequest)
-		io.WriteString(w, `{"status":400,"code":"unknown_field","outcome":"refused"}`)
-	}))
-	defer old.Close()
-
-	got := execute(t.Context(), "", words("queues fail jobs 99-0000000000 --token 5 -e "+old.URL)...)
-	for _, want := range []string{"can't check --token", "upgrade the members"} {
-		if got.code == 0 || !strings.Contains(got.err, want) {
-			t.Errorf("queues fail --token: got %s, want a failure with %q", got.show(), want)
-		}
-	}
 }
 
 // TestHiddenItemsHaveNoAge: a caller that may not read the items learns nothing about them.

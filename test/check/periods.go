@@ -46,6 +46,7 @@ type ran struct {
 	token   op.Zxid
 	session op.SessionID
 	age     uint64 // clock of its period at its start
+	over    uint64 // that clock at the end of its period
 	ended   bool   // its result was recorded
 	failed  bool
 }
@@ -78,6 +79,7 @@ func Periods(h *History) error {
 			}
 			if e.Type == op.Created {
 				r := &ran{token: e.Zxid, session: ns.nodes[e.Path].owner, age: ns.clock(e.Path, op.TTL)}
+				r.over = r.age + uint64(ns.nodes[s.Dir+"/period"].ttl.Milliseconds())
 				if err := r.mayBegin(s, runs[s.Dir]); err != nil {
 					return err
 				}
@@ -99,8 +101,8 @@ func Periods(h *History) error {
 
 func (r *ran) mayBegin(s *Schedule, before []*ran) error {
 	for _, o := range before {
-		if over := o.age + uint64(s.Every.Milliseconds()); o.counts(s) && r.age < over {
-			return fmt.Errorf("%s was begun at zxid %d, %d ms before the period was over of its run %d", s.Dir, r.token, over-r.age, o.token)
+		if o.counts(s) && r.age < o.over {
+			return fmt.Errorf("%s was begun at zxid %d, %d ms before the period was over of its run %d", s.Dir, r.token, o.over-r.age, o.token)
 		}
 	}
 	return nil

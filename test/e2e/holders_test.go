@@ -305,7 +305,7 @@ func (cell *holderCell) show() string {
 // pollRun is the successor of a run. coord once doesn't wait, and costs too much to start it
 // several times in each StopTime.
 func (cell *holderCell) pollRun(ctx context.Context) {
-	target := "/v1/once/" + cell.name + "?every=23h&ttl=4s"
+	target := "/v1/once/" + cell.name + "?every=24h&ttl=4s"
 	for ; ctx.Err() == nil; time.Sleep(holders.StopTime / 4) {
 		if status, _, _ := cell.col.desk.do(ctx, "POST", target, "", bearer(cell.col.ops)); status == http.StatusCreated {
 			fmt.Fprintln(cell.pipe, "successor")

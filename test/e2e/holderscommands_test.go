@@ -45,7 +45,7 @@ func (g grantKind) commandLine(holder string, more ...string) []string {
 	words := map[string][]string{
 		"lock": {binary, "lock", g.name, "--owner", holder},
 		"term": {binary, "elect", g.name, "--candidate", holder},
-		"run":  {binary, "once", g.name, "--owner", holder, "--retry"},
+		"run":  {binary, "once", g.name, "--every", "1h", "--owner", holder, "--retry"},
 		"item": {binary, "queues", "pop", g.name, "--consumer", holder},
 	}
 	return slices.Concat(words[g.kind], more)

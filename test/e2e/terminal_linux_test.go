@@ -37,7 +37,7 @@ var programRows = []terminalRow{
 	{name: "lock", command: "coord lock NAME" + patientFlags + " -- ./job"},
 	{name: "nested", command: "coord lock NAME" + patientFlags + " -- coord elect NAME" + patientFlags + " -- ./job"},
 	{name: "elect", command: "coord elect NAME" + patientFlags + " -- ./job"},
-	{name: "once", command: "coord once NAME" + patientFlags + " -- ./job"},
+	{name: "once", command: "coord once NAME --every 1h" + patientFlags + " -- ./job"},
 	{name: "barrier", command: "coord barrier NAME --count 1" + patientFlags + " -- ./job"},
 	{name: "join", command: "coord groups join NAME" + patientFlags + " -- ./job"},
 	{name: "register", command: "coord services register NAME --port 80" + patientFlags + " -- ./job"},

@@ -64,17 +64,13 @@ func TestUpgrade(t *testing.T) {
 	if out, err := c.upgradeAt(n[1]); newer && (err == nil || !strings.Contains(out, "n1")) {
 		t.Errorf("coord upgrade with an old member: %v\n%s", err, out)
 	}
-	setQuota := []string{binary, "quotas", "set", "/queues/shop-", "--prefix", "--hard-count", "9", "-e"}
-	for _, p := range n[:2] {
-		expectOutput(t, 1, "state version 11", nil, append(setQuota, p.http)...)
-	}
+	expectSharedRecipes(t, old, n[0], n[1])
 	c.sameState(r.stateVersion)
 	c.replace(n[0], binary)
 	if out, err := c.upgradeAt(n[2]); err != nil {
 		t.Errorf("coord upgrade: %v\n%s", err, out)
 	}
 	c.sameState(int(fsm.MaxLevel))
-	expectOutput(t, 0, "(prefix)", nil, append(setQuota, n[0].http)...)
 	load.stop()
 	load.check(n[1])
 	c.sameState(int(fsm.MaxLevel))
@@ -88,6 +84,28 @@ func TestUpgrade(t *testing.T) {
 	c.replace(n[0], old)
 	load.check(n[0])
 	c.sameState(r.stateVersion)
+}
+
+// expectSharedRecipes checks that commands of both releases exclude each other from a lock and
+// from a periodic job, at members of both releases.
+func expectSharedRecipes(t *testing.T, old string, members ...*process) {
+	t.Helper()
+	for i, programs := range [][2]string{{old, binary}, {binary, old}} {
+		first, second := programs[0], programs[1]
+		here, there := members[i].http, members[1-i].http
+		name := fmt.Sprint("shared-", i)
+
+		expectOutput(t, 9, "", nil, first, "lock", name, "-e", here, "--", second, "lock", name, "-e", there, "--try", "-E", "9", "--", "true")
+
+		job := func(program, member string, command ...string) []string {
+			return append([]string{program, "once", name, "--every", "23h", "-e", member, "--"}, command...)
+		}
+		expectOutput(t, 0, "it is already run by", nil, job(first, here, job(second, there, "false")...)...)
+		expectOutput(t, 0, "it was run by", nil, job(second, there, "false")...)
+		expectOutput(t, 0, "deleted", nil, second, "rm", "/once/"+name+"/period", "-e", there)
+		expectOutput(t, 0, "again", nil, job(second, there, "echo", "again")...)
+		expectOutput(t, 0, "it was run by", nil, job(first, here, "false")...)
+	}
 }
 
 // expectStateTooNew restarts a member with a release that lacks the version of its state.

@@ -4,9 +4,15 @@ func init() { bugs = append(bugs, hungBugs...) }
 
 // hungBugs are bugs in how hung work is shown and ended.
 var hungBugs = []bug{
-	{"every-run-overdue", "a start warns of a run that is within its period", []edit{
-		{"internal/recipe/once/once.go", `Overdue: s.Period == nil`, `Overdue: true`},
+	{"every-run-overdue", "a start fails behind a run that is in time", []edit{
+		{"internal/recipe/once/once.go", `Overdue: s.Overdue`, `Overdue: true`},
 	}, "coord/once"},
+	{"period-without-chain", "a caller that asks all the time runs a job a third too often", []edit{
+		{"internal/recipe/once/period.go", `max(shortestPeriod(every), longestPeriod(every)+min(left, 0))`, `shortestPeriod(every)`},
+	}, "internal/recipe/once"},
+	{"retry-begins-period", "a late retry makes the next night skip its run", []edit{
+		{"internal/recipe/once/period.go", `return min(left, s.period.Stat.TTL)`, `return longestPeriod(every)`},
+	}, "internal/recipe/once"},
 	{"failure-counts-for-ever", "the alert for a failed job that never runs again never ends", []edit{
 		{"internal/front/metrics/hung.go", ` && now.Sub(r.Ended.Std()) < failureCounts`, ``},
 	}, "internal/front/metrics"},

@@ -32,7 +32,7 @@ func withJobList(g *command.Globals, c *cobra.Command) *cobra.Command {
 		err := check(c, args)
 		if e, ok := errors.AsType[*command.Error](err); ok && c.ArgsLenAtDash() < 0 && len(args) > 0 && slices.Contains(guessedVerbs, args[0]) {
 			e.Err = errors.New("coord once has only the command ls, which takes no name")
-			e.Why = "the list says how to stop a run that is overdue; to run a program: coord once NAME -- CMD"
+			e.Why = "the list says how to stop a run that is overdue; to run a program: coord once NAME --every 24h -- CMD"
 			e.Next = "coord once ls"
 			if g.Prepare(c) == nil {
 				e.Next = g.Advise("once ls")
@@ -100,7 +100,7 @@ func noteProblems(a *command.Invocation, jobs []spec.Once) {
 
 	for _, job := range jobs {
 		if job.Run != nil && job.Run.Overdue {
-			noteBelow(a, "the run of %q has outlasted its period; if it hangs, stop it with: %s", job.Once, stopRun(a, job.Once, job.Run.Token))
+			noteBelow(a, "the run of %q is overdue; if it hangs, stop it with: %s", job.Once, stopRun(a, job.Once, job.Run.Token))
 		}
 	}
 }

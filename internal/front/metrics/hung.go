@@ -36,7 +36,7 @@ type jobProblems struct {
 func newHungMetrics() *hungMetrics {
 	return &hungMetrics{
 		problems: desc("once_problems", "Jobs whose run is overdue or unfinished, whose last run has failed within 24 hours, or whose record is damaged.", "problem"),
-		overdue:  desc("once_oldest_overdue_seconds", "Time since the oldest run began that has outlasted its period."),
+		overdue:  desc("once_oldest_overdue_seconds", "Time since the oldest overdue run began."),
 		taken:    desc("queue_oldest_taken_seconds", "Longest time for which a consumer has had its item."),
 		jobs:     survey[jobProblems]{walk: walkJobs},
 		claims:   survey[time.Duration]{walk: walkClaims},
@@ -76,7 +76,7 @@ func walkJobs(v *fsm.View, after string, now time.Time, sum *jobProblems) iter.S
 }
 
 func (p *jobProblems) add(v *fsm.View, name string, now time.Time) {
-	const most = 16 // a job has three nodes, but a user may have created any number beside them
+	const most = 16 // a job has four nodes, but a user may have created any number beside them
 	nodes := v.Read(&op.Children{Path: op.Join(once.Dir, name), WithData: true, WithStat: true, Limit: most}, everything).Nodes
 	s, err := once.StateOf(nodes)
 	if err != nil {

@@ -14,6 +14,9 @@ const (
 	RunNode    = recipenode.Run
 	PeriodNode = recipenode.Period
 	LastNode   = recipenode.Last
+
+	deadlineNode = "deadline"
+	clockNode    = "clock" // exists only within a transaction
 )
 
 // Resume begins a deleted period again, without a run. period is its node, with the time that is left as its TTL. last is the deleted

@@ -56,7 +56,7 @@ var recipeHints = map[string]map[op.Code]string{
 		op.SessionExpired: "Its members have left the group. Join again with PUT, without Coord-Session or in a new session.",
 	},
 	"/v1/once": {
-		op.NotHolder:      "GET /v1/once/{id} shows the current and the last run. POST /v1/once/{id}?every=23h requests the next one.",
+		op.NotHolder:      "GET /v1/once/{id} shows the current and the last run. POST /v1/once/{id}?every=24h requests the next one.",
 		op.SessionExpired: "Stop the job, because another client may run it now. POST /v1/once/{id} requests the next run.",
 	},
 	"/v1/services": {

@@ -42,7 +42,7 @@ function state(job) {
 const meanings = {
   due: 'The next start runs the job.',
   running: 'Other starts are skipped while it runs.',
-  overdue: 'The run has outlasted its period. Every start is skipped until it ends.',
+  overdue: 'The run has lasted for nearly its whole interval. Every start fails until it ends.',
   done: 'The job has run in this period, so other starts are skipped.',
   unfinished: 'The run of this period was stopped, or its session has ended. The next start runs the job again, unless it asks for at most once.',
   damaged: 'The record of its last run is damaged, so the job can’t start. Delete that record:',
