@@ -135,13 +135,12 @@ func TestLargeItem(t *testing.T) {
 func TestOnceLease(t *testing.T) {
 	f := newFixture(t)
 	var in struct {
-		Begun                         bool
-		State, Session, Secret, Renew string
+		Begun                  bool
+		Session, Secret, Renew string
 	}
 	begin := func() {
 		t.Helper()
-		in.State = ""
-		json.Unmarshal(f.must("POST", "/v1/once/report?every=23h&ttl=30s", "").body, &in)
+		json.Unmarshal(f.must("POST", "/v1/once/report?every=24h&ttl=30s", "").body, &in)
 	}
 	finish := func(how string) {
 		t.Helper()
@@ -151,9 +150,8 @@ func TestOnceLease(t *testing.T) {
 	begin()
 	first := in
 	f.must("PUT", first.Renew, "", "Coord-Session-Secret: "+first.Secret)
-	begin()
-	if in.Begun || in.State != "running" {
-		t.Errorf("beside a run: %+v", in)
+	if r := f.do("POST", "/v1/once/report?every=24h&ttl=30s", ""); !strings.Contains(string(r.body), `"code":"already_running"`) {
+		t.Errorf("beside a run: %s, want already_running", r.body)
 	}
 	if list := f.must("GET", "/v1/sessions", ""); strings.Count(string(list.body), `"id":`) != 1 {
 		t.Errorf("one run, and %s", list.body)

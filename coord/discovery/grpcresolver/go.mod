@@ -3,7 +3,7 @@ module github.com/coord-kv/coord/coord/discovery/grpcresolver
 go 1.26.0
 
 require (
-	github.com/coord-kv/coord v0.0.0-20270104115556-08c04dc7ddcf
+	github.com/coord-kv/coord v0.0.0-20270105174616-03dc86f3bc89
 	google.golang.org/grpc v1.86.0
 )
 

@@ -195,7 +195,7 @@ var table = map[op.Code]Info{
 	op.MixedClusters: {
 		Title: "The endpoints belong to different clusters", Status: 400, Exit: 2,
 		HTTP:    "Give the client only members of one cluster. Only clients report this error.",
-		Command: "list only members of one cluster in --endpoints, COORD_ENDPOINTS or the context",
+		Command: "list only members of one cluster in --endpoints, COORD_ENDPOINTS or coord contexts add",
 		Go:      "Give WithEndpoints or COORD_ENDPOINTS only members of one cluster.",
 	},
 	op.NotHolder: {
