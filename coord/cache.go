@@ -84,7 +84,7 @@ func (t tree) Cache(ctx context.Context, path string, changed func(*Cache, []Cac
 		t: t, path: path, changed: changed, nodes: map[string]*CachedNode{},
 		children: map[string]map[string]bool{}, asOf: time.Now(),
 	}
-	c.ctx, c.end = context.WithCancelCause(t.e.life)
+	c.ctx, c.end = context.WithCancelCause(t.e.work)
 	s, running := c.subscribe(), false
 	defer func() {
 		if !running {

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coord-kv/coord/internal/base/wakeup"
+	"github.com/coord-kv/coord/coord/internal/background"
 )
 
 // Client reads, writes and watches nodes without a session. It is safe for concurrent use. One Client is enough for a
@@ -61,6 +61,9 @@ func Dial(ctx context.Context, opts ...Option) (*Client, error) {
 // Close closes the connections of the Client and its sessions, and returns when their goroutines have ended. Sessions
 // that are still open expire after their timeout; Shutdown ends them at once. Waiting calls return ErrClosed.
 // A Shutdown or Session.Close that waits for functions gets up to 4 s to finish.
+//
+// If a recipe is calling a function under a lock, term, run or barrier, Close ends its context and
+// doesn't wait for it. That session's connection stays until the function has returned.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	sessions := slices.Clone(c.sessions)
@@ -73,21 +76,45 @@ func (c *Client) Close() error {
 		s.e.refuseRequests()
 	}
 	for _, s := range abandoned {
-		s.e.close()
+		s.abandon()
 	}
 
 	// The Close of the others is about to free their grants.
 	limit := time.Now().Add(stopTime + time.Second)
 	for _, s := range sessions {
-		_ = wakeup.Sleep(s.e.life, time.Until(limit))
-		s.e.close()
+		select {
+		case <-s.e.life.Done():
+		case <-background.WorkOf(s.e.life).Kept():
+		case <-time.After(time.Until(limit)):
+		}
+		s.abandon()
 	}
 
 	c.e.close()
 	c.farewells.Wait()
 	c.cfg.pools.close()
-	c.cfg.finder.names.close()
+
+	// A session that is kept for a function needs the members' addresses to reconnect.
+	closeNames := func() {
+		for _, s := range sessions {
+			<-s.e.done
+		}
+		c.cfg.finder.names.close()
+	}
+	if slices.ContainsFunc(sessions, func(s *Session) bool { return isOpen(s.e.done) }) {
+		go closeNames()
+	} else {
+		closeNames()
+	}
 	return nil
+}
+
+// abandon leaves a session to expire. An end at once would also free the locks of Lock, whose work
+// has had no time to stop.
+func (s *Session) abandon() {
+	if !s.e.keepForFunctions(s.e.close) {
+		s.e.close()
+	}
 }
 
 // Shutdown closes all sessions of the Client, which frees their locks and deletes their ephemeral

@@ -24,7 +24,8 @@
 //   - Recipes give back whatever arrives after their call has returned: a lock, term, run, queue item, membership, instance
 //     or place in a barrier. A release goes on in the background, and later calls of recipes in the same Session wait for it.
 //     Close of the Client stops this work, and the sessions then expire. So does a session whose opening was interrupted.
-//   - After Close of the Client, no goroutine of the Client or its sessions is left.
+//   - After Close of the Client, no goroutine of the Client or its sessions is left, except while
+//     a function still runs under a lock, term, run or barrier.
 //
 // # Errors
 //

@@ -48,7 +48,8 @@ func (c *Client) Keeper(report func(gap error), opts ...SessionOption) *Keeper {
 //
 // Otherwise Run returns the cause of ctx if that has ended, or the result of work, or the reason why no session can be opened,
 // such as ErrUnauthenticated, ErrClosed or the end of ctx. It waits for the end of any outage. Each call has sessions of its
-// own. A new one ends the previous one, if the cluster still has that.
+// own. A new one ends the previous one, if the cluster still has that. So if [Session.Close] has
+// kept a session for a function, Run begins again only when that function has returned.
 func (k *Keeper) Run(ctx context.Context, work func(ctx context.Context, s *Session, ready func()) error) error {
 	opts := append(slices.Clone(k.opts), successors())
 	var gap error // the last reported reason; nil if there is no gap
@@ -85,6 +86,13 @@ func (k *Keeper) Run(ctx context.Context, work func(ctx context.Context, s *Sess
 			gap = err
 			k.report(gap)
 		}
+		if s != nil { // it may be kept for a function, and the next session would end it
+			select {
+			case <-s.e.life.Done():
+			case <-k.c.e.life.Done():
+			case <-ctx.Done():
+			}
+		}
 		ended := wakeup.Sleep(ctx, backoff(failures, backoffCap, k.c.cfg.float))
 		if ended != nil && s == nil && errors.Is(err, ended) {
 			return err // it also says why no session was opened
@@ -115,7 +123,7 @@ func use(ctx context.Context, s *Session, work func(context.Context, *Session, f
 	defer func() {
 		if background.Wait(late, s.Conn()) == nil {
 			_ = s.Close(ctx) // after an error, the Client goes on trying
-		} else { // a call of work has already waited for the cluster in vain
+		} else if !s.e.keepForFunctions(s.endLate) { // a call of work has already waited for the cluster in vain
 			s.e.close()
 			(*s.sendOff)()
 		}

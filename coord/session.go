@@ -80,12 +80,14 @@ func (s *Session) States() <-chan State { return s.e.states }
 // there is no response half a second after ctx has ended, Close returns an error.
 //
 // If a recipe's Do, Run or Keep is calling a function, Close first ends the session's Context,
-// and waits up to 3 s for it to return, also after ctx has ended. Stop other work yourself first.
+// and waits up to 3 s for it to return, also after ctx has ended. If a function under a lock, term,
+// run or barrier still runs then, Close returns nil, but the session stays, with all that it holds,
+// until that function has returned. Stop other work yourself first.
 //
 // Close a Lost session too: the cluster may still have it. Close waits up to 2 s for its end, and returns nil.
 //
-// In all cases the connection is closed when Close returns. If the session may still exist, the Client goes on trying to end
-// it until the Client is closed.
+// Unless the session stays for a function, the connection is closed when Close returns. If the
+// session may still exist, the Client goes on trying to end it until the Client is closed.
 func (s *Session) Close(ctx context.Context) error {
 	closed := stopFunctions(ctx, s)
 	defer closed()
@@ -93,6 +95,20 @@ func (s *Session) Close(ctx context.Context) error {
 }
 
 func (s *Session) close(ctx context.Context) error {
+	if s.e.keepForFunctions(s.endLate) {
+		return nil
+	}
+	return s.end(ctx)
+}
+
+// endLate ends a session that was kept for a function. The session's deadline limits the wait.
+func (s *Session) endLate() {
+	if err := s.end(context.Background()); err != nil {
+		s.e.cfg.log.Warn("couldn't close a session, which keeps its nodes until it expires", "session", s.ID(), "error", err)
+	}
+}
+
+func (s *Session) end(ctx context.Context) error {
 	ctx, cancel := background.Graced(ctx)
 	defer cancel()
 	_ = background.Wait(ctx, s.Conn()) // if ctx has ended, closeSession reports it

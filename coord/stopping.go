@@ -8,15 +8,15 @@ import (
 )
 
 // stopFunctions precedes the end of sessions. It stops the functions that run under their grants,
-// and waits for them. The caller must close the sessions, and then call closed.
+// and waits up to stopTime for them. The caller must close the sessions, and then call closed.
 //
 // All sessions take each step together, because a function may use several.
 func stopFunctions(ctx context.Context, sessions ...*Session) (closed func()) {
 	closing, closed := context.WithCancel(context.Background())
-	busy := map[*Session]<-chan struct{}{}
+	var busy []<-chan struct{}
 	for _, s := range sessions {
 		if idle := background.WorkOf(s.e.life).Closing(closing.Done()); idle != nil {
-			busy[s] = idle
+			busy = append(busy, idle)
 		}
 	}
 	if len(busy) == 0 {
@@ -41,16 +41,38 @@ func stopFunctions(ctx context.Context, sessions ...*Session) (closed func()) {
 	}
 
 	limit := time.Now().Add(stopTime)
-	for s, idle := range busy {
+	for _, idle := range busy {
 		select {
 		case <-idle:
 		case <-time.After(time.Until(limit)):
 		}
-		if isOpen(idle) {
-			s.e.cfg.log.Warn("closing a session although a function still runs under one of its grants", "session", s.ID())
-		}
 	}
 	return closed
+}
+
+// keepForFunctions reports whether a function still runs under one of the session's locks, terms,
+// runs or barriers. If so, the session looks closed to the program, but its keep-alives go on, and
+// end is called when the last such function has returned. Otherwise the caller ends the session.
+func (e *engine) keepForFunctions(end func()) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	// end needs e.mu, so it can't overtake the rest of this function.
+	work := background.WorkOf(e.life)
+	first := isOpen(work.Kept())
+	if !work.Keep(end) {
+		return false
+	}
+	if first && e.ended == nil {
+		// A function may wait in a call or watch whose context never ends.
+		room, message := e.p.room, e.p.message
+		e.p.end(ErrClosed)
+		e.p.room, e.p.message = room, message
+		e.p.bye, e.p.drained = &call{done: make(chan answer, 1)}, func() {}
+		e.stopWork(ErrClosed)
+		e.tellPhase()
+	}
+	return true
 }
 
 // refuseRequests returns a channel that is closed when the earlier requests have been answered, or

@@ -12,7 +12,9 @@ import (
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/coordtest"
+	"github.com/coord-kv/coord/coord/election"
 	"github.com/coord-kv/coord/coord/lock"
+	"github.com/coord-kv/coord/coord/once"
 	"github.com/coord-kv/coord/coord/queue"
 )
 
@@ -59,6 +61,118 @@ func TestCloseInsideDo(t *testing.T) {
 			return nil
 		})
 		ok(lock.New(ok(cluster.Client(t).Session(ctx))(t), "x").TryLock(ctx))(t)
+	})
+}
+
+// A function that outlasts the close keeps its grant, also through a restart of its member.
+func TestCloseKeepsGrantOfFunction(t *testing.T) {
+	recipes := map[string]func(context.Context, *coord.Session, func()) error{
+		"lock": func(ctx context.Context, s *coord.Session, f func()) error {
+			return lock.New(s, "x").Do(ctx, func(context.Context, coord.Token) error { f(); return nil })
+		},
+		"term": func(ctx context.Context, s *coord.Session, f func()) error {
+			return election.New(s, "x").Run(ctx, func(context.Context, *election.Term) error { f(); return nil })
+		},
+		"run": func(ctx context.Context, s *coord.Session, f func()) error {
+			return once.New(s, "x", time.Hour).Do(ctx, func(context.Context) error { f(); return nil })
+		},
+	}
+	closes := map[string]func(context.Context, *coord.Client, *coord.Session) error{
+		"Session.Close": func(ctx context.Context, _ *coord.Client, s *coord.Session) error { return s.Close(ctx) },
+		"Shutdown":      func(ctx context.Context, c *coord.Client, _ *coord.Session) error { return c.Shutdown(ctx) },
+		"Client.Close":  func(_ context.Context, c *coord.Client, _ *coord.Session) error { return c.Close() },
+	}
+
+	for grant, do := range recipes {
+		for how, end := range closes {
+			t.Run(grant+"/"+how, func(t *testing.T) {
+				bubble(t, 1, func(t *testing.T, cluster *coordtest.Cluster) {
+					ctx, c := t.Context(), cluster.Client(t)
+					s := ok(c.Session(ctx))(t)
+					ok(s.Create(ctx, "/alive", nil, coord.Ephemeral()))(t)
+					alive := func() error { return errOf(cluster.Client(t).Get(ctx, "/alive")) }
+
+					do(ctx, s, func() {
+						if err := errors.Join(end(ctx, c, s), end(ctx, c, s)); err != nil {
+							t.Errorf("%s = %v", how, err)
+						}
+						cluster.Kill(0)
+						cluster.Restart(0)
+						time.Sleep(3 * s.TTL())
+						if err := alive(); err != nil || s.Context().Err() == nil {
+							t.Errorf("the session's node has the error %v, and its context %v; want only the latter",
+								err, s.Context().Err())
+						}
+					})
+
+					if how == "Client.Close" {
+						time.Sleep(2 * s.TTL())
+					}
+					if err := alive(); !errors.Is(err, coord.ErrNoNode) {
+						t.Errorf("after the function, Get of the session's node = %v, want ErrNoNode", err)
+					}
+				})
+			})
+		}
+	}
+}
+
+// A function whose session stays for it isn't left waiting in that session's calls and watches.
+func TestCloseEndsWaitsOfFunction(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, cluster *coordtest.Cluster) {
+		ctx, c := t.Context(), cluster.Client(t)
+		s := ok(c.Session(ctx))(t)
+		ok(lock.New(ok(cluster.Client(t).Session(ctx))(t), "busy").Lock(ctx))(t)
+
+		lock.New(s, "x").Do(ctx, func(context.Context, coord.Token) error {
+			time.AfterFunc(time.Second, func() { c.Close() })
+			_, waited := lock.New(s, "busy").Lock(ctx)
+			_, watched := s.Cache(ctx, "/", nil)
+			_, read := s.Get(ctx, "/")
+			if waited == nil || !errors.Is(watched, coord.ErrClosed) || !errors.Is(read, coord.ErrClosed) {
+				t.Errorf("Lock = %v, Cache = %v, Get = %v; want all to fail", waited, watched, read)
+			}
+			return nil
+		})
+	})
+}
+
+// The item of a job that outlasts Shutdown is free, so that an exit costs it no attempt.
+func TestShutdownFreesItemOfSlowJob(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, cluster *coordtest.Cluster) {
+		ctx, worker := t.Context(), cluster.Client(t)
+		q := queue.New(ok(cluster.Client(t).Session(ctx))(t), "x")
+		ok(q.Push(ctx, nil))(t)
+
+		queue.New(ok(worker.Session(ctx))(t), "x").Do(ctx, func(context.Context, *queue.Item) error {
+			worker.Shutdown(ctx)
+			ok(q.TryReceive(ctx))(t)
+			return nil
+		})
+	})
+}
+
+// A Keeper's next session would end the previous one, so it waits for that session's function.
+func TestKeeperWaitsForFunction(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, cluster *coordtest.Cluster) {
+		ctx := t.Context()
+		var begun, returned atomic.Bool
+		err := cluster.Client(t).Keeper(nil).Run(ctx, func(_ context.Context, s *coord.Session, _ func()) error {
+			if begun.Swap(true) {
+				return nil
+			}
+			go lock.New(s, "x").Do(ctx, func(context.Context, coord.Token) error {
+				time.Sleep(time.Minute)
+				returned.Store(true)
+				return nil
+			})
+			time.Sleep(time.Second)
+			return s.Close(ctx)
+		})
+		if err != nil || !returned.Load() {
+			t.Errorf("Run = %v, and the function has returned: %t; want nil and true", err, returned.Load())
+		}
+		time.Sleep(time.Minute)
 	})
 }
 

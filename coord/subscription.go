@@ -60,8 +60,8 @@ func (e *engine) subscribe(want frame.Watch, policy roomPolicy, awaits op.Op) *s
 
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.ended != nil {
-		s.fail(interrupt(want.Path, false, e.ended, nil))
+	if e.work.Err() != nil {
+		s.fail(interrupt(want.Path, false, context.Cause(e.work), nil))
 		return s
 	}
 	e.p.watches.queue(s)

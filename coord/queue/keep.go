@@ -117,7 +117,7 @@ func (w *worker) process(x *Item, slot *queue.Slot) error {
 	late, stop := background.After(held, jobGrace)
 	defer stop()
 	result := make(chan error, 1)
-	ended, err := background.CountFunction(x.q.via.Conn())
+	ended, err := background.CountJob(x.q.via.Conn())
 	if err != nil {
 		return err
 	}

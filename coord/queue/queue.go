@@ -214,7 +214,7 @@ func (q *Queue) Do(ctx context.Context, f func(ctx context.Context, item *Item) 
 		}
 	}()
 
-	ended, err := background.CountFunction(q.via.Conn())
+	ended, err := background.CountJob(q.via.Conn())
 	if err != nil {
 		return err
 	}

@@ -158,7 +158,7 @@ type abandonedKey struct{}
 
 // Track returns the context for a new Client or Session. The Context of its Conn must be derived from it.
 func Track(ctx context.Context) context.Context {
-	ctx = context.WithValue(ctx, workKey{}, new(Work))
+	ctx = context.WithValue(ctx, workKey{}, &Work{kept: make(chan struct{})})
 	return context.WithValue(ctx, abandonedKey{}, new(abandoned))
 }
 

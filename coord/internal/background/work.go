@@ -19,6 +19,10 @@ type Work struct {
 	functions int             // that a recipe has called under a grant
 	idle      chan struct{}   // closed when the last of them has returned
 	closed    <-chan struct{} // closed when the session's Close returns; nil before it is called
+
+	holders int           // those of the functions that don't work on an item
+	kept    chan struct{} // closed when Keep has postponed the session's end
+	end     func()        // the postponed end
 }
 
 type workKey struct{}
@@ -50,9 +54,16 @@ func CountDelay(session, held context.Context) {
 // HasDelays reports whether the session has, or has ended with, a lock with a delay.
 func (w *Work) HasDelays() bool { return w.delays.Load() > 0 }
 
-// CountFunction counts a function that runs under a grant, until returned is called. After an error,
-// the function must not begin: the session was closed while its grant was on the way.
-func CountFunction(c recipe.Conn) (returned func(), _ error) {
+// CountFunction counts a function that runs under a lock, term, run or barrier, until returned is
+// called. After an error, the function must not begin: the session was closed while its grant was
+// on the way.
+func CountFunction(c recipe.Conn) (returned func(), _ error) { return count(c, 1) }
+
+// CountJob is CountFunction for the job of an item. Such a job doesn't make [Work.Keep] keep the
+// session, because the session's expiry after an exit would cost the item an attempt.
+func CountJob(c recipe.Conn) (returned func(), _ error) { return count(c, 0) }
+
+func count(c recipe.Conn, holders int) (returned func(), _ error) {
 	w := WorkOf(c.Context())
 	w.mu.Lock()
 	if w.closed != nil {
@@ -62,21 +73,32 @@ func CountFunction(c recipe.Conn) (returned func(), _ error) {
 	}
 	defer w.mu.Unlock()
 
+	w.holders += holders
 	w.functions++
 	if w.functions == 1 {
 		w.idle = make(chan struct{})
 	}
-	return w.returned, nil
+	return func() { w.returned(holders) }, nil
 }
 
 // returned lets the last function wait briefly for a Close in progress. Otherwise its caller could
 // end the process first, and the grants would stay until the session expires.
-func (w *Work) returned() {
+func (w *Work) returned(holders int) {
 	w.mu.Lock()
+	w.holders -= holders
 	w.functions--
 	last, closed := w.functions == 0, w.closed
 	if last {
 		close(w.idle)
+	}
+	if end := w.end; end != nil && w.holders == 0 {
+		ended := make(chan struct{})
+		go func() {
+			defer close(ended)
+			end()
+		}()
+		w.end = nil
+		last, closed = true, ended
 	}
 	w.mu.Unlock()
 
@@ -89,14 +111,44 @@ func (w *Work) returned() {
 }
 
 // Closing announces a Close, which closes the channel when it returns. The result is nil if no
-// function runs. Otherwise it is closed when all have returned.
+// function runs, or if the session is kept. Otherwise it is closed when all have returned.
 func (w *Work) Closing(closed <-chan struct{}) (idle <-chan struct{}) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
 	w.closed = closed
-	if w.functions == 0 {
+	if w.functions == 0 || w.isKept() {
 		return nil
 	}
 	return w.idle
+}
+
+// Keep reports whether the session must stay, because a function of [CountFunction] still runs. The
+// last of these functions then calls the end of the first Keep. No function begins after Keep.
+func (w *Work) Keep(end func()) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	if w.closed == nil {
+		closed := make(chan struct{})
+		close(closed)
+		w.closed = closed
+	}
+	if w.holders > 0 && !w.isKept() {
+		w.end = end
+		close(w.kept)
+	}
+	return w.isKept()
+}
+
+// Kept returns a channel that is closed when Keep has postponed the session's end.
+func (w *Work) Kept() <-chan struct{} { return w.kept }
+
+func (w *Work) isKept() bool {
+	select {
+	case <-w.kept:
+		return true
+	default:
+		return false
+	}
 }
