@@ -6,9 +6,11 @@ import (
 	"sync/atomic"
 )
 
-// libraryClose closes a client that holds and waits for everything, and whose blocks don't end.
+// libraryClose closes a client that holds and waits for everything, and whose blocks outlast the
+// grace. Only the item passes on before its block has ended.
 func libraryClose(s *stage) {
-	c := s.client(named{"grace": 0.1})
+	var renewed renewals
+	c := s.client(named{"grace": 0.1}, s.startRelay(s.members[0], renewed.pass).only())
 	s.write("PUT", "/v1/config"+s.dir, `{"values":{"a":"1"}}`)
 	c.do("config", s.name)
 	c.do("register", s.name, anInstance)
@@ -22,22 +24,28 @@ func libraryClose(s *stage) {
 		grants[verb] = holders[verb].granted()
 		waiters[verb] = c.begin(verb, s.name, aBlock)
 	}
+	holders["once"], grants["once"] = s.hold(c, "once", aBlock, nil)
 	s.awaitList("/v1/locks"+s.dir, "waiters", 1)
 	s.awaitList("/v1/elections"+s.dir, "candidates", 1)
 
 	c.do("close")
-	s.awaitWarning(c.driver, "grace")
-	next := c.driver.client(named{"grace": 0})
+	s.awaitRenewals(&renewed, 3)
+	next := c.driver.client(named{"grace": 0, "endpoints": urlsOf(s.desk)})
 	next.do("register", s.name, anInstance)
 	for verb, grant := range grants {
 		grant.do("lost")
-		successor := next.begin(verb, s.name, aBlock).granted()
+		s.expectHeld(verb, verb != "work")
 		if verb == "work" {
-			successor.is(dict{"attempts": grant.number("attempts")})
+			next.begin(verb, s.name, aBlock).granted().is(dict{"attempts": grant.number("attempts")})
+			grant.do("end")
+			continue
 		}
+
 		grant.do("end")
+		s.await("the grant of "+verb+" is released", func() bool { return !s.held(verb) })
 	}
 
+	holders["once"].next().raises("GrantLostError")
 	holders["lock"].next().raises("GrantLostError")
 	waiters["lock"].next().fails("closed")
 	for _, call := range []*driverCall{holders["elect"], waiters["elect"], holders["work"], waiters["work"], watching} {
@@ -48,6 +56,20 @@ func libraryClose(s *stage) {
 
 	next.do("close")
 	c.driver.expectExit()
+}
+
+// libraryExitAfterClose shows that the grants of blocks that never end don't keep the process.
+func libraryExitAfterClose(s *stage) {
+	c := s.client(named{"grace": 0})
+	for _, verb := range blockVerbs {
+		s.hold(c, verb, aBlock, nil)
+	}
+
+	c.do("close")
+	c.driver.expectExit()
+	for _, verb := range blockVerbs {
+		s.expectHeld(verb, verb != "work")
+	}
 }
 
 var draining = named{"drain": forever}

@@ -28,19 +28,21 @@ func libraryOnce(s *stage) {
 	c.do("once", s.name, aBlock, hourly).is(false)
 }
 
-// libraryOnceOverdue shows that only a run that has outlasted its period makes a start warn.
+// libraryOnceOverdue shows that a start behind an overdue run fails, and says how to stop that run.
 func libraryOnceOverdue(s *stage) {
 	c := s.client(nil)
-	_, run := s.hold(c, "once", aBlock, nil)
-	c.do("once", s.name, aBlock, hourly).is(false)
+	often := named{"every": 0.2}
+	run := c.begin("once", s.name, aBlock, often).granted()
 
-	s.force("DELETE", "/v1/nodes/once"+s.dir+"/period") // as its expiry does
-	c.do("once", s.name, aBlock, hourly).is(false)
-	since := s.read("once").Value.(dict)["run"].(dict)["since"]
-	s.awaitWarning(c.driver, fmt.Sprintf("skipping job %s: %s has been running it since %s, longer than its period; "+
-		"if it hangs, `coord once ls` shows how to stop it\n", s.name, c.driver.processName(), since))
-	if log := c.driver.log.String(); strings.Count(log, "skipping") != 1 {
-		s.t.Errorf("the warnings are:\n%s\nwant none for the start within the period", log)
+	var start reply
+	s.await("a start fails", func() bool {
+		start = c.try("once", s.name, aBlock, often)
+		return !start.has(false)
+	})
+	start.fails("overdue")
+	advice := "`coord once ls --endpoints " + strings.Join(urlsOf(s.members...), ",") + "`"
+	if !strings.Contains(start.text("message"), c.driver.processName()) || !strings.Contains(start.text("hint"), advice) {
+		s.t.Errorf("%v; want the run's owner, and the hint %s", start, advice)
 	}
 
 	s.force("DELETE", "/v1/nodes/once"+s.dir+"/run")

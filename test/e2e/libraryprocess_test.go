@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"path/filepath"
-	"slices"
 	"syscall"
 )
 
@@ -76,9 +75,10 @@ func libraryForkedJob(s *stage) {
 	}
 }
 
-// libraryExit ends a program that hasn't closed its client, and whose blocks don't end.
+// libraryExit ends a program that hasn't closed its client, and whose blocks don't end. Their
+// daemon threads can work until the process has ended, so only the item and the instance go.
 func libraryExit(s *stage) {
-	s.repeat("an exit releases everything within its limit", func(s *stage) bool {
+	s.repeat("an exit releases within its limit", func(s *stage) bool {
 		c := s.client(named{"grace": 0.1})
 		c.do("register", s.name, anInstance)
 		for verb, options := range map[string]named{"lock": nil, "elect": nil, "once": nil, "work": draining} {
@@ -86,7 +86,10 @@ func libraryExit(s *stage) {
 		}
 
 		c.driver.expectExit()
-		if slices.ContainsFunc(blockVerbs, s.held) {
+		for _, verb := range []string{"lock", "elect", "once"} {
+			s.expectHeld(verb, true)
+		}
+		if s.held("work") {
 			return false
 		}
 

@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"sync/atomic"
 )
 
@@ -27,6 +28,22 @@ func libraryLock(s *stage) {
 	second.granted().do("end", "the block has failed")
 	second.next().expect("error").is(dict{"message": "the block has failed"})
 	s.awaitList("/v1/locks"+s.dir, "holders", 0)
+}
+
+// libraryScheme shows that a lock and a term get the node names of the scheme.
+func libraryScheme(s *stage) {
+	c := s.client(nil)
+	for verb, dir := range map[string]string{"lock": "/locks", "elect": "/elections"} {
+		call, grant := s.hold(c, verb, aBlock, named{"scheme": "kazoo"})
+		if names := c.do("children", dir+s.dir); !strings.Contains(fmt.Sprint(names.Value), "__lock__") {
+			s.t.Errorf("%v; want a node as kazoo names it", names)
+		}
+		c.do("set", s.dir, "x", named{"fence": grant})
+		grant.do("end")
+		call.next().expect("result")
+
+		c.try(verb, s.name, aBlock, named{"scheme": "kazo"}).fails("bad_request")
+	}
 }
 
 func librarySemaphore(s *stage)  { s.holdTogether(named{"limit": 2}, named{"limit": 2}) }

@@ -128,7 +128,7 @@ export class Client {
   /** @type {Api["lock"]} */
   async lock(name, use, options = {}) {
     use = eager("lock", use);
-    allow(options, "waitMs", "limit", "shared", "atLeastMs", "signal");
+    allow(options, "waitMs", "limit", "shared", "atLeastMs", "scheme", "signal");
     const { limit, shared = false, signal } = options;
     const wait = options.waitMs ?? Infinity;
     if (wait !== Infinity) checkTime("waitMs", wait, 0);
@@ -141,6 +141,7 @@ export class Client {
       limit,
       shared: shared || null,
       at_least: duration("atLeastMs", options.atLeastMs),
+      scheme: options.scheme,
     });
     const request = { method: "POST", target, wait: LOCK_WAIT, inLine: true };
     const holder = new Holder(this.#transport, `lock ${name}`, request, options);
@@ -154,7 +155,7 @@ export class Client {
     job = eager("once", job);
     allow(options, "everyMs", "signal");
     const every = duration("everyMs", options.everyMs);
-    demand(every, "everyMs must be the length of the period", options.everyMs);
+    demand(every, "everyMs must be the interval of the job's schedule", options.everyMs);
 
     const target = url(`/v1/once/${escapeName(name)}`, { every, owner: PROCESS_NAME });
     const holder = new Holder(this.#transport, `job ${name}`, { method: "POST", target }, options);
@@ -164,9 +165,12 @@ export class Client {
   /** @type {Api["elect"]} */
   async elect(name, lead, options = {}) {
     lead = eager("elect", lead);
-    allow(options, "candidate", "value", "signal");
-    const query = { candidate: options.candidate || PROCESS_NAME, value: options.value || null };
-    const target = url(`/v1/elections/${escapeName(name)}`, query);
+    allow(options, "candidate", "value", "scheme", "signal");
+    const target = url(`/v1/elections/${escapeName(name)}`, {
+      candidate: options.candidate || PROCESS_NAME,
+      value: options.value || null,
+      scheme: options.scheme,
+    });
     const request = { method: "POST", target, wait: LOCK_WAIT, inLine: true };
     const holder = new Holder(this.#transport, `election ${name}`, request, options);
     await holder.serve(elect(holder, name, lead));

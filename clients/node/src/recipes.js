@@ -76,9 +76,25 @@ export async function elect(holder, name, lead) {
   }
 }
 
+/** Returns null if there is nothing to do. @param {Holder} holder */
+async function begin(holder) {
+  try {
+    return await holder.ask();
+  } catch (failure) {
+    const error = ours(failure);
+    if (["not_due", "already_running"].includes(error.code)) return null;
+    if (error.code !== "overdue") throw error;
+
+    const list = holder.transport.settings.endpoints.map(({ whole }) => whole).join();
+    const command = `coord once ls --endpoints ${list.includes("[") ? `'${list}'` : list}`;
+    error.hint = `If that run hangs, \`${command}\` shows how to stop it.`;
+    throw error;
+  }
+}
+
 /** @param {Holder} holder @param {(run: Run) => unknown} job */
 export async function runOnce(holder, job) {
-  const held = await holder.ask();
+  const held = await begin(holder);
   try {
     if (!held) return false;
     const outcome = await holder.run(held, () => job(held.grant));

@@ -123,8 +123,8 @@ for (const lostAt of [3000, 6000]) {
     equal(time, Math.max(lostAt, 4000) + 3000);
 
     await working;
-    equal(warnings.length, 3, warnings.join("\n"));
-    match(warnings[2], /may be delivered again: not_holder: lost item 1/);
+    equal(warnings.length, 2, warnings.join("\n"));
+    match(warnings[1], /may be delivered again: not_holder: lost item 1/);
   });
 }
 
@@ -152,13 +152,29 @@ test("a job that blocks the event loop finds its time limit in check", async (t)
   equal(job.mock.calls[0].error.message, "timeout: item 1 of queue a: not finished within 2s");
 });
 
-test("an overdue run gets no advice that could stop a later run", async () => {
-  const skipped = { once: "Bo's job", begun: false, state: "running", overdue: true };
-  const warnings = [];
-  const onWarning = (text) => warnings.push(text.split("if it hangs, ")[1]);
-  const { client } = fake((route) => (route.includes("once") ? skipped : null), { onWarning });
-  equal(await client.once("Bo's job", nothing, { everyMs: 1 }), false);
-  deepEqual(warnings, ["`coord once ls` shows how to stop it"]);
+test("a skipped run is an error only if it is overdue, also at members of release 0.11", async () => {
+  const HOUR = 3600_000;
+  const old = (state, hours, overdue) => {
+    const since = new Date(Date.now() - hours * HOUR).toISOString();
+    return { once: "a", begun: false, state, owner: "web-2:7", since, overdue };
+  };
+  const refusal = (code) => ({ code, outcome: "refused", detail: "web-2:7 runs it" });
+  const once = (response) => {
+    const respond = (route) => (route.includes("once") ? response : null);
+    const { client } = fake(respond, { endpoints: "one,[::1]:7" });
+    return client.once("a", nothing, { everyMs: 24 * HOUR });
+  };
+
+  const skipped = [old("done", 1), old("running", 22, true), old("running", 24)];
+  for (const response of [...skipped, refusal("not_due"), refusal("already_running")]) {
+    equal(await once(response), false);
+  }
+
+  // Advice to delete the run's node could stop a later run.
+  const hint = /`coord once ls --endpoints 'http:..one,http:..\[::1\]:7'`/;
+  for (const response of [old("running", 23.5, true), refusal("overdue")]) {
+    await rejects(once(response), { code: "overdue", message: /web-2:7/, hint });
+  }
 });
 
 test("a grant that arrives during close is released unused", async () => {
@@ -175,6 +191,21 @@ test("close inside a block waits out the grace, and a later error is passed on",
   const locking = client.lock("a", () => client.close().then(() => Promise.reject("late")));
   await rejects(locking, /^late$/);
   deepEqual(times(RELEASE), [3000]);
+});
+
+test("a function that outlasts the grace keeps its lock, and a later close waits for it", async () => {
+  const { client, times } = fake((route) => (route === RELEASE ? sleep(100) : null));
+  const locking = rejects(client.lock("a", () => sleep(5500)));
+  await sleep(1);
+  await client.close();
+  await client.close();
+  deepEqual([time, times(RELEASE)], [3001, []]);
+
+  await sleep(2550);
+  await client.close();
+  deepEqual([time, times("POST /renew").at(-1), times(RELEASE)], [5600, 5000, [5500]]);
+  await locking;
+  equal(timers.size, 0);
 });
 
 test("after its signal, a lock is renewed a second after each renewal was sent", async () => {

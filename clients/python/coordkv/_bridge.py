@@ -23,7 +23,7 @@ from ._scope import RELEASE_WAIT
 T = TypeVar("T")
 
 # wait_for and TaskGroup can drop a cancellation. That looks like a slow cleanup, so it is repeated
-# only when the grant is about to pass on.
+# only when the time to stop is almost over.
 CLEANUP = 0.8  # share of the time to stop
 CANCEL_EVERY = 0.05  # seconds
 
@@ -257,7 +257,7 @@ class Block:
             raise self.held._lost_error() from error
 
     def outlast_threads(self) -> None:
-        """Runs in the recipe's thread, which keeps the grant until the grace of a close is over.
+        """Runs in the recipe's thread, which keeps the grant; an item only for a close's grace.
 
         `gather` leaves threads behind when one of its children fails or is cancelled.
         """

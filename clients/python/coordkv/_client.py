@@ -65,7 +65,7 @@ class Client(Closing):
 
     Endpoints, token and TLS default to the variables of the command. `timeout` limits the seconds
     of a call with all its retries. `session_ttl` says how long grants outlive a crashed program.
-    `grace` is the time that blocks get to stop when the client is closed.
+    `grace` is how long `close` waits for blocks to stop.
     """
 
     _warned_of_loop = False
@@ -89,6 +89,7 @@ class Client(Closing):
         _check_seconds("session_ttl", session_ttl, 0.1)
         _check_seconds("grace", grace, 0)
         settings = Settings(endpoints, token, tls)
+        self._endpoints = ",".join(endpoint.geturl() for endpoint in settings.endpoints)
         self._per_process = PerProcess[_Local](
             lambda inherited: _Local(Transport(settings, timeout, session_ttl, grace), inherited)
         )
@@ -96,7 +97,8 @@ class Client(Closing):
     def close(self) -> None:
         """Lets draining jobs finish, tells all blocks to stop, and releases each when it has.
 
-        After the grace, it releases the rest.
+        After the grace, it releases the remaining items, and returns. A lock, term or run stays
+        until its block or the process ends.
         """
         _closing.close(self._per_process.get().transport)
 
@@ -195,6 +197,7 @@ class Client(Closing):
         limit: int | None = None,
         shared: bool = False,
         at_least: float = 0,
+        scheme: str | None = None,
     ) -> AbstractContextManager[Grant]:
         """Holds a lock during a `with` block, which raises GrantLostError if the lock was lost.
 
@@ -202,6 +205,7 @@ class Client(Closing):
         rate_limited if a limit of the account refuses it for the timeout. Locks aren't reentrant.
         `limit` makes it a semaphore, and `shared` admits other shared holders. With `at_least`,
         an exclusive lock stays taken for that many seconds, even if the block ends earlier.
+        `scheme` shares the lock with a ZooKeeper library: "curator-mutex", "curator-rw" or "kazoo".
         """
         patience = math.inf if wait is None else wait
         if patience != math.inf:
@@ -212,7 +216,7 @@ class Client(Closing):
             raise TypeError(f"shared must be True or False, not {shared!r}")
 
         target = url(f"/v1/locks/{escape_name(name)}", limit=limit, shared=shared or None)
-        target = url(target, at_least=_duration("at_least", at_least))
+        target = url(target, at_least=_duration("at_least", at_least), scheme=scheme)
 
         def new_block() -> AbstractContextManager[Grant]:
             owned = url(target, owner=process_name())
@@ -226,13 +230,14 @@ class Client(Closing):
     def once(self, name: str, job: Callable[[Run], object], *, every: float) -> bool:
         """Calls `job` unless it is running, or has run in this period. Returns whether it did.
 
-        A period has `every` seconds from the start of a run. A failed run doesn't count.
+        `every` is the interval of your schedule in seconds, such as 24 * 3600 for a daily job.
+        A failed run doesn't count. If a run has lasted almost that long, the call raises overdue.
         """
         _check_seconds("every", every, 0.001)
         target = f"/v1/once/{escape_name(name)}"
         target = url(target, every=_duration("every", every), owner=process_name())
         holder = self._holder(Run, f"job {name}", Request("POST", target))
-        return _recipes.once(holder, to_its_end(holder, job))
+        return _recipes.once(holder, to_its_end(holder, job), self._endpoints)
 
     def elect(
         self,
@@ -241,9 +246,14 @@ class Client(Closing):
         *,
         candidate: str | None = None,
         value: str = "",
+        scheme: str | None = None,
     ) -> None:
-        """Calls `lead` in each term, until it returns as the leader or the client is closed."""
-        target = f"/v1/elections/{escape_name(name)}"
+        """Calls `lead` in each term, until it returns as the leader or the client is closed.
+
+        `scheme` shares the election with a ZooKeeper library: "curator-latch", "curator-mutex" or
+        "kazoo".
+        """
+        target = url(f"/v1/elections/{escape_name(name)}", scheme=scheme)
         target = url(target, candidate=candidate or process_name(), value=value or None)
         request = Request("POST", target, wait=LOCK_WAIT, in_line=True)
         holder = self._holder(Grant, f"election {name}", request)

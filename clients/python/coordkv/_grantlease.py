@@ -29,13 +29,14 @@ class GrantLease(Lease):
     """A lease for one grant at a time. Closing it also frees a grant that has never arrived.
 
     Cancelling it only signals the block. It is renewed until `renewals` is cancelled: when it is
-    both cancelled and idle, or at the end of a grace.
+    both cancelled and idle. The end of a grace makes only an item's lease idle.
     """
 
     held: Held | None = None
     parting: Request | None = None  # to be sent before the lease is closed
     result: Request | None = None  # of the last finished job
     wanted = True  # False closes it at the next tick: it is spare, or `end` may be interrupted
+    grace_end = math.inf  # when nothing waits for the block any longer
     _waiting: tuple[int, float] | None = None  # the member that has the request, and since when
     _claimed_at: float | None = None  # when a request for an item was sent that has no response
 
@@ -134,12 +135,21 @@ class GrantLease(Lease):
             if self.idle.is_set():
                 self.renewals.cancel()
 
+    def begin_grace(self, began: float) -> float:
+        """Returns the end of the grace. A second close, or the exit, doesn't begin it again."""
+        self.grace_end = min(self.grace_end, began + self.transport.grace)
+        return self.grace_end
+
+    def join(self, end: float = math.inf) -> None:
+        if self.idle.is_set():  # otherwise the end of its block releases it
+            super().join(end)
+
     def owes_result(self) -> bool:
         """Even a cancelled call waits for a result. An exit would lose it, and repeat the job."""
         return self.parting is not None and self.parting is self.result
 
     def time_to_stop(self) -> float:
-        """Returns the seconds until the grant may pass on, although its block still runs."""
+        """Returns the seconds until the grant may pass on, or a close stops waiting for it."""
         grace = self.transport.grace if self.transport.root.cancelled.is_set() else math.inf
         lost = self.held and not self.held._loss.renewable()
         return min(grace, (1 - VALID) * self.ttl if lost else math.inf)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import math
+import shlex
 import signal
 import threading
 import time
@@ -17,7 +18,7 @@ from ._confirm import confirm, unlock
 from ._errors import CoordError, GrantLostError, from_signal_handler, log
 from ._grant import Grant, Held, Item, Run
 from ._grantlease import GrantLease, H
-from ._holder import Holder, LimitWait, NotDue
+from ._holder import Holder, LimitWait
 from ._lease import ENDED
 from ._scope import Backoff, Closing, end_if_interrupted
 from ._spares import SpareLeases
@@ -58,18 +59,23 @@ def to_its_end(holder: Holder[H], function: Callable[[H], object]) -> Callable[[
 
 def _await(holder: Holder[H], future: futures.Future[object]) -> None:
     """This never cancels the future, which could then be done before its work has stopped."""
+    lease = holder.lease
     try:
-        while not (future.done() or holder.lease.renewals.cancelled.is_set()):
+        while not future.done() and time.monotonic() < lease.grace_end:
             futures.wait([future], 0.1)
     except BaseException as error:  # a signal handler has interrupted the wait, but not the work
-        if not (_is_orderly(error) or holder.lease.cancelled.is_set()):
-            holder.lease.parting = None  # the attempt counts
-        holder.lease.cancel()
-        futures.wait([future], holder.transport.grace)
+        if not (_is_orderly(error) or lease.cancelled.is_set()):
+            lease.parting = None  # the attempt counts
+        lease.cancel()
+        futures.wait([future], lease.begin_grace(time.monotonic()) - time.monotonic())
         raise
+    finally:
+        if not (future.done() or isinstance(lease.held, Item)):
+            holder.release_after(future)
 
-    if not future.done():  # the grace is over, and its event loop may have ended
-        holder.lease.check()
+    # Its event loop may have ended, and a longer wait would keep the process alive.
+    if not future.done():
+        lease.check()
 
 
 @contextmanager
@@ -141,9 +147,11 @@ def elect(holder: Holder[Grant], name: str, lead: Callable[[Grant], None]) -> No
             Backoff(holder, holder.what).wait(error)
 
 
-def once(holder: Holder[Run], job: Callable[[Run], None]) -> bool:
+def once(holder: Holder[Run], job: Callable[[Run], None], endpoints: str) -> bool:
     try:
-        run = holder.acquire(0)
+        if not (run := _begin(holder, endpoints)):
+            return False
+
         try:
             job(run)
         except Exception as error:
@@ -155,10 +163,22 @@ def once(holder: Holder[Run], job: Callable[[Run], None]) -> bool:
         run._finish()
         _record(holder, run)
         return True
-    except NotDue:
-        return False
     finally:
         holder.release()
+
+
+def _begin(holder: Holder[Run], endpoints: str) -> Run | None:
+    try:
+        return holder.acquire(0)
+    except CoordError as error:
+        if error.code in ("not_due", "already_running"):
+            return None
+        if error.code != "overdue":
+            raise
+
+        command = f"coord once ls --endpoints {shlex.quote(endpoints)}"
+        hint = f"If that run hangs, `{command}` shows how to stop it."
+        raise CoordError(error.code, error.args[1], hint) from None
 
 
 def _record(holder: Holder[Run], run: Run) -> None:

@@ -61,9 +61,9 @@ async def to_thread(function: Callable[_P, _T], /, *args: _P.args, **kwargs: _P.
       raises GrantLostError even if the function returns.
 
     A block keeps its grant until all functions that it or its tasks have begun with `to_thread`
-    have ended, such as those that `asyncio.gather` leaves behind after an error. Only a loss or
-    the grace of `close()` cuts that short. A job's time limit ends when the job returns, so it
-    doesn't limit this wait.
+    have ended, such as those that `asyncio.gather` leaves behind after an error. Only a loss cuts
+    that short, or for an item the grace of `close()`. A job's time limit ends when the job returns,
+    so it doesn't limit this wait.
 
     A cancellation doesn't reach a function that never checks, the threads that it starts, or a
     grant that it acquires itself. The wait for such a function has no limit, so the library logs a
@@ -188,11 +188,14 @@ class Client(_Closing):
         limit: int | None = None,
         shared: bool = False,
         at_least: float = 0,
+        scheme: str | None = None,
     ) -> AbstractAsyncContextManager[Grant]:
         """Holds a lock during an `async with` block. A loss cancels it, with GrantLostError."""
 
         def hold(c: _client.Client, body: Callable[[Held], None]) -> None:
-            with c.lock(name, wait=wait, limit=limit, shared=shared, at_least=at_least) as grant:
+            with c.lock(
+                name, wait=wait, limit=limit, shared=shared, at_least=at_least, scheme=scheme
+            ) as grant:
                 body(grant)
 
         return _Lock(lambda: _hold(Recipe(self._client, hold)))
@@ -200,7 +203,11 @@ class Client(_Closing):
     async def once(
         self, name: str, job: Callable[[Run], Awaitable[object]], *, every: float
     ) -> bool:
-        """Calls `job` unless it is running, or has run in this period. Returns whether it did."""
+        """Calls `job` unless it is running, or has run in this period. Returns whether it did.
+
+        `every` is the interval of your schedule in seconds, such as 24 * 3600 for a daily job.
+        A failed run doesn't count. If a run has lasted almost that long, the call raises overdue.
+        """
         return await self._run(lambda c, body: c.once(name, body, every=every), job)
 
     async def elect(
@@ -210,9 +217,13 @@ class Client(_Closing):
         *,
         candidate: str | None = None,
         value: str = "",
+        scheme: str | None = None,
     ) -> None:
         """Calls `lead` in each term, until it returns as the leader or the client is closed."""
-        await self._run(lambda c, body: c.elect(name, body, candidate=candidate, value=value), lead)
+        await self._run(
+            lambda c, body: c.elect(name, body, candidate=candidate, value=value, scheme=scheme),
+            lead,
+        )
 
     async def leader(self, name: str) -> Leader | None:
         """Returns the leader of an election, if there is one."""

@@ -544,7 +544,7 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
         await self.aio.once("j", job, every=1)
         self.assertIsInstance(late[0].exception(), coordkv.GrantLostError)
 
-    async def test_thread_that_does_not_stop_is_logged_and_outlasted_until_a_close(self):
+    async def test_thread_that_does_not_stop_is_logged_and_keeps_its_term_after_a_close(self):
         def stubborn():
             loop.call_soon_threadsafe(self.working.set)
             proceed.wait()
@@ -565,8 +565,9 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
             self.assertIn("stubborn", str(warning.call_args))
             self.assertEqual((leader.done(), self.leases), (False, {1}))
 
+        self.assertEqual(self.leases, {1})
+        proceed.set()
         await leader
         self.assertEqual(self.leases, set())
-        proceed.set()
-        with suppress(coordkv.GrantLostError):  # unless the grace ended before the thread was told
+        with suppress(coordkv.GrantLostError):  # unless the thread ended before it was told
             await threads[0]

@@ -56,16 +56,34 @@ class BlocksTest(FakeCluster):
             self.assertEqual(self.leases, {2})
             second.submit(stacks[1].close).result()
 
-    def test_future_keeps_its_term_when_the_wait_is_interrupted(self):
-        def wait(_, timeout):
-            if not grants[0].lost:
-                raise SystemExit
-            seen.append((timeout, set(self.leases)))
+    def test_future_keeps_its_term_when_the_wait_is_interrupted(self) -> None:
+        future, grants = futures.Future(), []
+        with mock.patch.object(futures, "wait", side_effect=[SystemExit, None]) as wait:
+            with self.assertRaises(SystemExit):
+                self.client.elect("e", lambda grant: grants.append(grant) or future)
+        self.assertGreater(wait.call_args.args[1], 0)  # the grace
+        self.assertEqual((grants[0].lost.is_set(), self.leases), (True, {1}))
 
-        grants, seen = [], []
-        with mock.patch.object(futures, "wait", wait), self.assertRaises(SystemExit):
-            self.client.elect("e", lambda grant: grants.append(grant) or futures.Future())
-        self.assertEqual((seen, self.leases), ([(3, {1})], set()))
+        future.set_result(None)
+        self.client.close()
+        self.assertEqual(self.leases, set())
+
+    def test_future_keeps_its_term_after_a_close_but_not_its_caller(self) -> None:
+        client, future = coordkv.Client("a", grace=0), futures.Future()
+        client.elect("e", lambda _: client.close() or future)
+        client.close()
+        self.assertEqual(self.leases, {1})
+
+        future.set_result(None)
+        client.close()
+        self.assertEqual(self.leases, set())
+
+    def test_close_inside_a_block_returns_and_keeps_the_lock(self) -> None:
+        client = coordkv.Client("a", grace=0)
+        with self.assertRaises(coordkv.GrantLostError), client.lock("a"):
+            client.close()
+            self.assertEqual(self.leases, {1})
+        self.assertEqual(self.leases, set())
 
     def test_failure_during_the_wait_for_a_future_counts(self):
         with mock.patch.object(futures, "wait", side_effect=[SystemExit(1), None]):

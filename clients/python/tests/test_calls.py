@@ -7,6 +7,7 @@ import socket
 import tempfile
 import threading
 import unittest
+from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from unittest import mock
 
@@ -58,15 +59,29 @@ class SettingsTest(FakeCluster):
 
 
 class CallsTest(FakeCluster):
-    def test_overdue_run_gets_no_advice_that_could_stop_a_later_run(self):
-        skipped = {"once": "Bo's job", "begun": False, "state": "running", "overdue": True}
-        skipped.update(owner="web-2:7", since="2027-01-01T03:00:00.000Z")
-        self.patch(mock.patch("coordkv._grantlease.GrantLease.ask", return_value=skipped))
+    def test_skipped_run_is_an_error_only_if_overdue_also_at_members_of_release_0_11(self) -> None:
+        def old(state: str, hours: float, overdue: bool = False) -> dict[str, object]:
+            began = datetime.now(timezone.utc) - timedelta(hours=hours)
+            since = f"{began:%Y-%m-%dT%H:%M:%S}.000Z"
+            run = {"owner": "web-2:7", "since": since, "overdue": overdue}
+            return {"begun": False, "state": state, **run}
 
-        with self.assertLogs("coordkv") as logs:
-            self.assertFalse(self.client.once("Bo's job", print, every=1))
-        advice = logs.output[0].partition("if it hangs, ")[2]
-        self.assertEqual(advice, "`coord once ls` shows how to stop it")
+        def refusal(code: str) -> coordkv.CoordError:
+            return coordkv.CoordError(code, "web-2:7 runs it")
+
+        def once(response: object) -> bool:
+            with mock.patch("coordkv._grantlease.GrantLease.ask", side_effect=[response]):
+                return self.client.once("j", print, every=24 * 3600)
+
+        skipped = [old("done", 1), old("running", 22, True), old("running", 24)]
+        for response in [*skipped, refusal("not_due"), refusal("already_running")]:
+            self.assertIs(once(response), False)
+
+        # Advice to delete the run's node could stop a later run.
+        text = "(?s)^overdue: .*web-2:7.*`coord once ls --endpoints http://a:7070,http://b:7070,"
+        for response in [old("running", 23.5, True), refusal("overdue")]:
+            self.assertRaisesRegex(coordkv.CoordError, text, once, response)
+        self.assertEqual(self.leases, set())
 
     def test_paths_and_names_are_escaped(self):
         self.client.get("/a b/ü?#%")

@@ -15,7 +15,7 @@ for (const signal of ["SIGTERM", "SIGINT"]) {
 }
 
 try {
-  const ran = await client.once("backup", backUp, { everyMs: 23 * 3600_000 });
+  const ran = await client.once("backup", backUp, { everyMs: 24 * 3600_000 });
   if (!ran) console.log("nothing to do");
 } finally {
   await client.close();

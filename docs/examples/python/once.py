@@ -13,5 +13,5 @@ def back_up(run: coordkv.Run) -> None:
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # lets the next caller run the job at once
 
 with coordkv.Client() as client:
-    if not client.once("backup", back_up, every=23 * 3600):
+    if not client.once("backup", back_up, every=24 * 3600):
         print("nothing to do")
