@@ -87,8 +87,8 @@ async function begin(holder) {
 
     const list = holder.transport.settings.endpoints.map(({ whole }) => whole).join();
     const command = `coord once ls --endpoints ${list.includes("[") ? `'${list}'` : list}`;
-    error.hint = `If that run hangs, \`${command}\` shows how to stop it.`;
-    throw error;
+    const hint = `If that run hangs, \`${command}\` shows how to stop it.`;
+    throw new CoordError(error.code, error.message.replace(error.code, () => holder.what), hint);
   }
 }
 

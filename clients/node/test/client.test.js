@@ -173,7 +173,7 @@ test("a skipped run is an error only if it is overdue, also at members of releas
   // Advice to delete the run's node could stop a later run.
   const hint = /`coord once ls --endpoints 'http:..one,http:..\[::1\]:7'`/;
   for (const response of [old("running", 23.5, true), refusal("overdue")]) {
-    await rejects(once(response), { code: "overdue", message: /web-2:7/, hint });
+    await rejects(once(response), { code: "overdue", message: /^overdue: job a: web-2:7/, hint });
   }
 });
 

@@ -178,7 +178,7 @@ def _begin(holder: Holder[Run], endpoints: str) -> Run | None:
 
         command = f"coord once ls --endpoints {shlex.quote(endpoints)}"
         hint = f"If that run hangs, `{command}` shows how to stop it."
-        raise CoordError(error.code, error.args[1], hint) from None
+        raise CoordError(error.code, f"{holder.what}: {error.args[1]}", hint) from None
 
 
 def _record(holder: Holder[Run], run: Run) -> None:

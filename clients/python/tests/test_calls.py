@@ -78,7 +78,7 @@ class CallsTest(FakeCluster):
             self.assertIs(once(response), False)
 
         # Advice to delete the run's node could stop a later run.
-        text = "(?s)^overdue: .*web-2:7.*`coord once ls --endpoints http://a:7070,http://b:7070,"
+        text = "(?s)^overdue: job j: web-2:7.*`coord once ls --endpoints http://a:7070,http://b:"
         for response in [old("running", 23.5, True), refusal("overdue")]:
             self.assertRaisesRegex(coordkv.CoordError, text, once, response)
         self.assertEqual(self.leases, set())
