@@ -28,8 +28,8 @@ func init() {
 			{"coord/deadline.go", `-min(l.ttl/6, stopTime)`, `0`},
 		}, "test/whole:TestHolders/program_is_cut_off"},
 		{"close-before-stop", "Shutdown frees a lock under a running function", []edit{
-			{"coord/stopping.go", `Add(stopTime)`, `Add(0)`},
-		}, "test/whole:TestHolders/program_shuts"},
+			{"coord/internal/background/work.go", `w.holders > 0 &&`, `w.holders < 0 &&`},
+		}, "coord:TestCloseKeepsGrantOfFunction"},
 		{"delay-kills-other-grants", "the end of a connection with a delayed lock ends the other grants of its lease", []edit{
 			{"fsm/claim.go", `return others || len(claimed) == 0`, `return len(claimed) == 0`},
 		}, "api:TestDelayEndsOnlyItsLock"},
