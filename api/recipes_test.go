@@ -150,7 +150,7 @@ func TestOnceLease(t *testing.T) {
 	begin()
 	first := in
 	f.must("PUT", first.Renew, "", "Coord-Session-Secret: "+first.Secret)
-	if r := f.do("POST", "/v1/once/report?every=24h&ttl=30s", ""); !strings.Contains(string(r.body), `"code":"already_running"`) {
+	if r := f.send("POST", "/v1/once/report?every=24h&ttl=30s", ""); !strings.Contains(string(r.body), `"code":"already_running"`) {
 		t.Errorf("beside a run: %s, want already_running", r.body)
 	}
 	if list := f.must("GET", "/v1/sessions", ""); strings.Count(string(list.body), `"id":`) != 1 {
@@ -167,9 +167,8 @@ func TestOnceLease(t *testing.T) {
 		t.Errorf("after a failure: %+v", in)
 	}
 	finish("end?status=ok")
-	begin()
-	if in.Begun || in.State != "done" {
-		t.Errorf("after a run: %+v", in)
+	if r := f.send("POST", "/v1/once/report?every=24h&ttl=30s", ""); !strings.Contains(string(r.body), `"code":"not_due"`) {
+		t.Errorf("after a run: %s, want not_due", r.body)
 	}
 	f.until(t, "/v1/sessions", `"sessions":[]`)
 }
