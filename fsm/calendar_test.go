@@ -37,11 +37,7 @@ func TestCalendar(t *testing.T) {
 		"a clock that goes back delays nothing": {stateVersion: 3, next: op.Batch{Age: hour + 1, Earliest: 5}, want: []string{"/a", "/at-least", "/lock-0000000001"}},
 		"not after a batch without bounds":      {stateVersion: 3, next: later, before: func(m *machine) { m.Apply(&op.Batch{}) }},
 		"not after a change of members":         {stateVersion: 3, next: later, before: func(m *machine) { m.SetRole(2, op.Voter) }},
-		"not after a restore":                   {stateVersion: 3, next: later, before: func(m *machine) { m.Rebase(100) }},
-		"a restore gives the full time": {stateVersion: 3, next: op.Batch{Age: hour}, before: func(m *machine) {
-			m.Apply(&op.Batch{Age: hour / 4, Earliest: hour / 2})
-			m.Rebase(100)
-		}},
+		"also after a restore":                  {stateVersion: 3, next: later, before: func(m *machine) { m.Rebase(100) }, want: []string{"/a"}},
 		"a change starts the time again": {stateVersion: 3, next: op.Batch{Age: 5}, before: func(m *machine) {
 			m.Apply(&op.Batch{Earliest: 2 * hour, Requests: []*op.Request{{Op: &op.Set{Path: "/a", If: op.Always}}}})
 		}},

@@ -50,7 +50,9 @@ func Restore(m *fsm.Machine, info Info, to Target) error {
 	}
 	self := peer.Member{Name: to.Name, ID: rand.Uint64() | 1}
 	apply := func(o op.Op) *op.Error {
-		return m.Apply(&op.Batch{Wall: op.Time(to.Now.UnixMilli()), Requests: []*op.Request{{Op: o}}}).Results[0].Err
+		// Latest stays, so that the first leader counts the time since the backup as downtime.
+		b := &op.Batch{Wall: op.Time(to.Now.UnixMilli()), Latest: m.Latest(), Requests: []*op.Request{{Op: o}}}
+		return m.Apply(b).Results[0].Err
 	}
 	if err := apply(&op.SetLevel{Level: fsm.MaxLevel}); err != nil {
 		return err

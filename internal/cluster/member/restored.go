@@ -61,7 +61,10 @@ func (m *Member) setVoters(state *fsm.Machine, list []peer.Member) error {
 		conf.Voters = append(conf.Voters, p.ID)
 	}
 	state.RebaseWithSessions(state.Zxid() + 1) // drops the members of the restore, whose list may differ
-	if err := state.Apply(&op.Batch{Wall: m.clock().Wall, Requests: []*op.Request{{Op: voters}}}).Results[0].Err; err != nil {
+
+	// Latest stays, as in backup.Restore.
+	b := &op.Batch{Wall: m.clock().Wall, Latest: state.Latest(), Requests: []*op.Request{{Op: voters}}}
+	if err := state.Apply(b).Results[0].Err; err != nil {
 		return fmt.Errorf("couldn't make the listed members voters: %w", err)
 	}
 	h := storage.Header{Zxid: uint64(state.Zxid()), Digest: state.Digest(), ConfState: conf}
