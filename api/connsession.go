@@ -96,6 +96,13 @@ func (x *conn) Renew(ctx context.Context) error {
 // The connection makes a claim, so the caller must pass the result of its recipe to
 // undoIfUndelivered. hold is as for BeginClaim.
 func (c *call) sessionForAcquire(dir string, ttl, wait time.Duration, hold bool) (*conn, error) {
+	if hold { // the connection renews the lease, so a shorter one does no harm
+		limit, err := c.sessionMax()
+		if err != nil {
+			return nil, err
+		}
+		ttl = min(ttl, limit)
+	}
 	x, err := c.namedSession(ttl)
 	if err != nil {
 		return nil, err
@@ -159,7 +166,8 @@ func (x *conn) closeOwn() {
 	}
 }
 
-// namedSession connects to the session that the request names, or to none.
+// namedSession connects to the session that the request names, or to none. It checks ttl, which is
+// for the lease that the request opens in that case.
 func (c *call) namedSession(ttl time.Duration) (*conn, error) {
 	id, err := c.session()
 	if err != nil {
@@ -169,6 +177,9 @@ func (c *call) namedSession(ttl time.Duration) (*conn, error) {
 		c.q.Faults.Add("ttl", "can't be combined with Coord-Session, because that session has its own timeout")
 	}
 	if err := c.q.Done(); err != nil {
+		return nil, err
+	}
+	if err := c.checkTTL(ttl); err != nil {
 		return nil, err
 	}
 	x := c.newConn(id)
