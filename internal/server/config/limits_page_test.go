@@ -127,7 +127,7 @@ func clusterLimits(t *testing.T) [][]any {
 		"event_bytes": op.TooLarge, "read_bytes": op.TooLarge, "acl_entries": op.TooLarge,
 		"ephemerals": op.QuotaExceeded, "sessions": op.QuotaExceeded,
 		"seq_window": op.WindowFull, "session_results": op.WindowFull, "all_results": op.WindowFull, "principal_keys": op.WindowFull,
-		"key_window": "a retry takes effect again", "session_min": "the timeout is raised", "session_max": "the timeout is lowered",
+		"key_window": "a retry takes effect again", "session_min": "the timeout is raised", "session_max": op.BadRequest,
 		"container_unused": "",
 	}
 	rows := [][]any{{"setting", "default", "limits", "beyond it"}}
