@@ -1,13 +1,11 @@
 package api
 
 import (
-	"regexp"
-	"strings"
 	"time"
 
-	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/rest/bind"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -15,15 +13,13 @@ import (
 // the timeout that it has got. Any other client would lose its locks before the time that it counts
 // on, so its request is refused here.
 
-// libraryName matches HOST:PID, which is how the libraries for Python and Node.js name their leases.
-var libraryName = regexp.MustCompile(`:\d+$`)
-
-// acceptsShorterTTL reports whether a request to open a session may get less than its ttl. Clients
-// also spell out the default, which their user hasn't chosen then. The libraries and coord create
-// --hold go by the ttl in the response, and only the form of their requests sets them apart.
-func acceptsShorterTTL(in *spec.OpenSession, lease bool) bool {
-	library := lease && in.Secret == "" && libraryName.MatchString(in.Name)
-	return in.TTL == op.DefaultSessionTimeout || library || strings.HasPrefix(in.Name, "coord create /")
+// checkOwnTTL is checkTTL for a session that the client opens or changes itself. Clients also spell
+// out the default, which their user hasn't chosen then.
+func (c *call) checkOwnTTL(ttl time.Duration) error {
+	if ttl == op.DefaultSessionTimeout || bind.PrefersLenient(c.r.Header["Prefer"]) {
+		return nil
+	}
+	return c.checkTTL(ttl)
 }
 
 // sessionMax returns the limit as this member has it, which may be out of date.

@@ -26,7 +26,7 @@ func TestTTLAboveSessionMaxIsRefused(t *testing.T) {
 		{method: "PUT", target: "/v1/services/a/instances/a", body: `{"address":"10.0.0.1","port":80,"ttl":"72h"}`},
 		{method: "POST", target: "/v1/sessions", body: `{"ttl":"72h"}`},
 		{method: "POST", target: "/v1/leases", body: `{"ttl":"72h"}`},
-		{method: "POST", target: "/v1/leases", body: `{"ttl":"72h","name":"worker:1","secret":"AAAAAAAAAAAAAAAAAAAAAA"}`},
+		{method: "POST", target: "/v1/leases", body: `{"ttl":"72h","name":"worker:1"}`},
 		{method: "PATCH", target: "/v1/sessions/" + id, body: `{"ttl":"72h"}`, headers: lease},
 		{method: "PATCH", target: "/v1/leases/" + id, body: `{"ttl":"72h"}`, headers: lease},
 	} {
@@ -49,18 +49,19 @@ func TestTTLAboveSessionMaxIsRefused(t *testing.T) {
 
 func TestSmallSessionMaxLowersDefaultAndRenewedTTLs(t *testing.T) {
 	f := newFixture(t)
-	library := f.must("POST", "/v1/leases", `{"ttl":"1h","name":"host:7","secret":"AAAAAAAAAAAAAAAAAAAAAA"}`).Header.Get("Location")
+	const lenient = "Prefer: handling=lenient"
+	library := f.must("POST", "/v1/leases", `{"ttl":"1h","secret":"AAAAAAAAAAAAAAAAAAAAAA"}`).Header.Get("Location")
 	f.must("PUT", "/v1/cluster/limits", `{"session_max":"14s"}`)
-	f.must("PATCH", library, `{"ttl":"1h"}`, "Coord-Session-Secret: AAAAAAAAAAAAAAAAAAAAAA")
+	f.must("PATCH", library, `{"ttl":"1h"}`, "Coord-Session-Secret: AAAAAAAAAAAAAAAAAAAAAA", lenient)
 
-	for _, r := range [][2]string{
+	for _, r := range [][]string{
 		{"/v1/locks/a", ""},
 		{"/v1/sessions", `{}`},
 		{"/v1/sessions", `{"ttl":"15s"}`},
-		{"/v1/sessions", `{"ttl":"1m","name":"coord create /a"}`},
-		{"/v1/leases", `{"ttl":"120.000s","name":"host:7"}`},
+		{"/v1/sessions", `{"ttl":"1m"}`, lenient},
+		{"/v1/leases", `{"ttl":"2m"}`, lenient},
 	} {
-		if got := f.must("POST", r[0], r[1]); !strings.Contains(string(got.body), `"14s"`) {
+		if got := f.must("POST", r[0], r[1], r[2:]...); !strings.Contains(string(got.body), `"14s"`) {
 			t.Errorf("POST %s %s: got %s, want the timeout 14s", r[0], r[1], got.body)
 		}
 	}

@@ -48,7 +48,8 @@ func newSessionRoutes(path, noun, open, read, update, end, keepAlive string) Ses
 			Summary: "Open a " + noun,
 			Detail: "Only this response has the secret. To make a retry safe, send an `Idempotency-Key` and a `secret` of your own.\n\n" +
 				"With `identity`, the live session of the same identity ends at the same time. This needs its secret, or the credentials " +
-				"that opened it. So a program that restarts needn't wait until its old session expires.",
+				"that opened it. So a program that restarts needn't wait until its old session expires.\n\n" +
+				"A `ttl` above the limit `session_max` is refused. With `Prefer: handling=lenient`, it is lowered instead, so go by the `ttl` in the response.",
 			Status: 201, Answer: "The " + noun + " is open.", Location: true,
 		}),
 		Read: newRoute[SessionName, Session](Info{

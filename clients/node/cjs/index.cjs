@@ -321,6 +321,7 @@ var Held = class {
     this.trouble = "";
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.#expire(), Math.max(deadline - now(), 0));
+    this.#timer.unref();
   }
   /**
    * Signals a job at its time limit. The grant stays valid until its function has ended.
@@ -463,8 +464,11 @@ var Scope = class {
       else this.onCancel.add(wake);
     });
   }
-  /** Returns false if the scope is cancelled. @param {number} ms @returns {Promise<boolean>} */
-  sleep(ms) {
+  /**
+   * Returns false if the scope is cancelled.
+   * @param {number} ms @param {(timer: NodeJS.Timeout) => void} [begun] @returns {Promise<boolean>}
+   */
+  sleep(ms, begun) {
     return new Promise((resolve2) => {
       const wake = /* @__PURE__ */ __name(() => {
         clearTimeout(timer);
@@ -473,6 +477,7 @@ var Scope = class {
       }, "wake");
       const timer = setTimeout(wake, this.cancelled ? 0 : ms);
       this.onCancel.add(wake);
+      begun?.(timer);
     });
   }
 };
@@ -1171,7 +1176,7 @@ var Lease = class extends Scope {
    */
   async open(ttl, end, { optional = false } = {}) {
     const body = toJson({ ttl: `${Math.ceil(ttl)}ms`, name: PROCESS_NAME });
-    const request = { method: "POST", target: "/v1/leases", body, optional };
+    const request = { method: "POST", target: "/v1/leases", body, headers: LENIENT, optional };
     const it = await this.transport.call(this, request, end);
     this.exists = true;
     this.path = `/v1/leases/${it.id}`;
@@ -1216,13 +1221,15 @@ var Lease = class extends Scope {
    * @param {string} method @param {string} target @param {number} end @param {Buffer} [body]
    */
   call(method, target, end, body) {
-    return this.transport.call(new Scope(), { method, target, body, headers: this.headers }, end);
+    const headers = { ...this.headers, ...LENIENT };
+    return this.transport.call(new Scope(), { method, target, body, headers }, end);
   }
 };
 
 // src/grantlease.js
 var VALID = 0.8;
 var RENEW_EVERY = 1e3;
+var EXIT_GAP = 50;
 var PROBE_EVERY = 6e3;
 var LAST_RESPONSE2 = 250;
 var GrantLease = class extends Lease {
@@ -1237,6 +1244,9 @@ var GrantLease = class extends Lease {
    */
   #waiting = null;
   #born = now();
+  #keepsProcess = true;
+  /** @type {NodeJS.Timeout | undefined} */
+  #pauseTimer;
   get granted() {
     return Boolean(this.#held);
   }
@@ -1332,10 +1342,21 @@ var GrantLease = class extends Lease {
     await this.transport.send(this, request, patience);
     held.extend(sent + VALID * this.ttl);
   }
+  /** Lets the process end, although the grant is still renewed. */
+  unref() {
+    this.#keepsProcess = false;
+    this.#pauseTimer?.unref();
+  }
+  /** Returns false if the lease is cancelled. @param {number} due */
+  #pauseUntil(due) {
+    const left = due - now();
+    if (!this.#keepsProcess) return this.sleep(Math.max(left, EXIT_GAP), (timer) => timer.unref());
+    return left <= 0 ? !this.cancelled : this.sleep(left, (timer) => this.#pauseTimer = timer);
+  }
   async tend() {
     let failures = 0;
     let due = now() + RENEW_EVERY;
-    while (now() >= due ? !this.cancelled : await this.sleep(Math.max(due - now(), 0))) {
+    while (await this.#pauseUntil(due)) {
       due = now() + RENEW_EVERY;
       const [held, waiting] = [this.#held, this.#waiting];
       const patience = PATIENCE + 500 * failures;
@@ -1396,7 +1417,7 @@ var GrantLease = class extends Lease {
 
 // src/holder.js
 var TAKEN = ["lock_held", "node_exists", "no_space", "quota_exceeded"];
-var WAIT_TOO_LONG = 'must be a duration from "0s" to';
+var EXACT_BELOW = 1e4;
 var ROUND = 100;
 var LimitWait = class {
   static {
@@ -1437,8 +1458,6 @@ var Holder = class extends Scope {
   #lease;
   /** @type {GrantLease | undefined} */
   #previous;
-  #exactBelow = 1e4;
-  // the transport rounds a longer wait up to whole seconds
   #leftOver = false;
   // an earlier lease couldn't be closed
   #inDoubt = false;
@@ -1516,10 +1535,6 @@ var Holder = class extends Scope {
         this.check();
         let error = ours(failure);
         if (error.code === "closed") error = unreachable("the member doesn't respond");
-        if (this.#exactBelow > 1e3 && error.message.includes(WAIT_TOO_LONG)) {
-          this.#exactBelow = 1e3;
-          continue;
-        }
         const outage = temporary.has(error) && this.transport.reached;
         const trouble = outage || ENDED.includes(error.code);
         const left = limitWait?.leftAfter(error) ?? (trouble ? limit : began + wait) - now();
@@ -1560,24 +1575,20 @@ var Holder = class extends Scope {
     let request = this.request;
     const left = Math.max(Math.ceil(end - now()), 0);
     if (left < (request.wait ?? 0)) {
-      const exact = left < this.#exactBelow ? `${left}ms` : null;
+      const exact = left < EXACT_BELOW ? `${left}ms` : null;
       request = { ...request, target: url(request.target, { wait: exact }), wait: left };
     }
     patience = Math.min(patience, Math.max(limit - now(), PATIENCE));
-    const result = await lease.acquire(this.what, request, patience).catch((error) => {
+    try {
+      const result = await lease.acquire(this.what, request, patience);
+      if (result && !(result instanceof Held)) throw notBegun(request, result);
+      return result;
+    } catch (failure) {
+      const error = ours(failure);
       this.#inDoubt ||= lease.granted || problems.get(error)?.outcome === "unknown";
-      throw error;
-    });
-    if (result instanceof Held) return result;
-    if (result?.state === "running" && this.#leftOver) {
+      if (!(this.#leftOver && ["already_running", "overdue"].includes(error.code))) throw error;
       throw unreachable(`can't tell if ${this.what} runs elsewhere, because a response was lost`);
     }
-    if (result?.overdue) {
-      const run = `${result.owner} has been running it since ${result.since}`;
-      const stop = "if it hangs, `coord once ls` shows how to stop it";
-      this.warn(`skipping ${this.what}: ${run}, longer than its period; ${stop}`);
-    }
-    return null;
   }
   /** @param {number} limit @param {boolean} optional */
   async #open(limit, optional) {
@@ -1706,13 +1717,25 @@ var Holder = class extends Scope {
     const block = this.#block;
     if (!block || await within(grace, block.ended)) {
       await this.#recipe;
-    } else {
-      this.warn(`releasing ${block.held.what}, whose function still runs after graceMs (${grace})`);
+    } else if (!this.request.forItem) {
+      this.#lease?.unref();
+      void block.ended.then(() => this.#closed = void 0);
+      return;
     }
     await this.#release();
     await super.close();
   }
 };
+function notBegun({ target }, { state, owner, since, overdue }) {
+  const every = milliseconds(/[?&]every=([^&]*)/.exec(target)?.[1] ?? "");
+  const detail = `${owner} has been running it since ${since}`;
+  if (overdue && wallTime() - Date.parse(since) > 23 / 24 * every) {
+    return new CoordError("overdue", detail);
+  }
+  if (state === "running") return new CoordError("already_running", detail);
+  return new CoordError("not_due", "it has run in this period");
+}
+__name(notBegun, "notBegun");
 
 // src/recipes.js
 var import_node_util3 = require("node:util");
@@ -1810,8 +1833,22 @@ async function elect(holder, name, lead) {
   }
 }
 __name(elect, "elect");
+async function begin(holder) {
+  try {
+    return await holder.ask();
+  } catch (failure) {
+    const error = ours(failure);
+    if (["not_due", "already_running"].includes(error.code)) return null;
+    if (error.code !== "overdue") throw error;
+    const list = holder.transport.settings.endpoints.map(({ whole }) => whole).join();
+    const command = `coord once ls --endpoints ${list.includes("[") ? `'${list}'` : list}`;
+    const hint = `If that run hangs, \`${command}\` shows how to stop it.`;
+    throw new CoordError(error.code, error.message.replace(error.code, () => holder.what), hint);
+  }
+}
+__name(begin, "begin");
 async function runOnce(holder, job) {
-  const held = await holder.ask();
+  const held = await begin(holder);
   try {
     if (!held) return false;
     const outcome = await holder.run(held, () => job(held.grant));
@@ -2411,7 +2448,7 @@ var Client = class {
   /** @type {Api["lock"]} */
   async lock(name, use, options = {}) {
     use = eager("lock", use);
-    allow(options, "waitMs", "limit", "shared", "atLeastMs", "signal");
+    allow(options, "waitMs", "limit", "shared", "atLeastMs", "scheme", "signal");
     const { limit, shared = false, signal } = options;
     const wait = options.waitMs ?? Infinity;
     if (wait !== Infinity) checkTime("waitMs", wait, 0);
@@ -2422,7 +2459,8 @@ var Client = class {
       owner: PROCESS_NAME,
       limit,
       shared: shared || null,
-      at_least: duration("atLeastMs", options.atLeastMs)
+      at_least: duration("atLeastMs", options.atLeastMs),
+      scheme: options.scheme
     });
     const request = { method: "POST", target, wait: LOCK_WAIT, inLine: true };
     const holder = new Holder(this.#transport, `lock ${name}`, request, options);
@@ -2434,7 +2472,7 @@ var Client = class {
     job = eager("once", job);
     allow(options, "everyMs", "signal");
     const every = duration("everyMs", options.everyMs);
-    demand(every, "everyMs must be the length of the period", options.everyMs);
+    demand(every, "everyMs must be the interval of the job's schedule", options.everyMs);
     const target = url(`/v1/once/${escapeName(name)}`, { every, owner: PROCESS_NAME });
     const holder = new Holder(this.#transport, `job ${name}`, { method: "POST", target }, options);
     return serveAbortable(holder, runOnce(holder, job), options.signal);
@@ -2442,9 +2480,12 @@ var Client = class {
   /** @type {Api["elect"]} */
   async elect(name, lead, options = {}) {
     lead = eager("elect", lead);
-    allow(options, "candidate", "value", "signal");
-    const query = { candidate: options.candidate || PROCESS_NAME, value: options.value || null };
-    const target = url(`/v1/elections/${escapeName(name)}`, query);
+    allow(options, "candidate", "value", "scheme", "signal");
+    const target = url(`/v1/elections/${escapeName(name)}`, {
+      candidate: options.candidate || PROCESS_NAME,
+      value: options.value || null,
+      scheme: options.scheme
+    });
     const request = { method: "POST", target, wait: LOCK_WAIT, inLine: true };
     const holder = new Holder(this.#transport, `election ${name}`, request, options);
     await holder.serve(elect(holder, name, lead));

@@ -9,8 +9,9 @@ export class Client {
 
   /**
    * Ends registrations and workers, and waits for the jobs that have a `drainMs`. Then it signals
-   * all grants, and releases each when its function has ended, or after `graceMs`. A function that
-   * awaits this call under a grant waits out these limits.
+   * all grants, and releases each when its function has ended. After `graceMs`, it releases the
+   * remaining items, and returns. A lock, term or run stays until its function or the process ends.
+   * A function that awaits this call under a grant waits out these limits.
    */
   close(): Promise<void>;
 
@@ -68,14 +69,18 @@ export class Client {
       shared?: boolean;
       /** How long an exclusive lock stays taken, even if `use` ends sooner. */
       atLeastMs?: number;
+      /** Shares the lock with the clients of this ZooKeeper library. */
+      scheme?: "curator-mutex" | "curator-rw" | "kazoo";
       /** Ends the wait, or signals the grant. The lock is held until `use` has ended. */
       signal?: AbortSignal;
     },
   ): Promise<T>;
 
   /**
-   * Runs `job` and returns true, unless it runs elsewhere or has run in this period, which begins
-   * with the run. After an error of the job, or a GrantLostError, the next caller runs it again.
+   * Runs `job` and returns true, unless it runs elsewhere or has run in this period. `everyMs` is
+   * the interval of your schedule, such as 24 hours for a daily job. If a run has lasted almost
+   * that long, the call throws overdue. After an error of the job, or a GrantLostError, the next
+   * caller runs it again.
    */
   once(
     name: string,
@@ -87,7 +92,13 @@ export class Client {
   elect(
     name: string,
     lead: (grant: Grant) => unknown,
-    options?: { candidate?: string; value?: string; signal?: AbortSignal },
+    options?: {
+      candidate?: string;
+      value?: string;
+      /** Shares the election with the clients of this ZooKeeper library. */
+      scheme?: "curator-latch" | "curator-mutex" | "kazoo";
+      signal?: AbortSignal;
+    },
   ): Promise<void>;
 
   /** Returns the leader of an election, if there is one. */
@@ -156,7 +167,7 @@ export interface ClientOptions {
   timeoutMs?: number;
   /** How long grants outlive a crashed program; 15,000 by default. */
   sessionTtlMs?: number;
-  /** How long `close` waits for a signalled function before it releases; 3,000 by default. */
+  /** How long `close` waits for signalled functions; 3,000 by default. */
   graceMs?: number;
   /** Gets the failures that no caller can get; console.warn by default. */
   onWarning?: (message: string) => void;

@@ -36,7 +36,7 @@ export class Lease extends Scope {
    */
   async open(ttl, end, { optional = false } = {}) {
     const body = toJson({ ttl: `${Math.ceil(ttl)}ms`, name: PROCESS_NAME });
-    const request = { method: "POST", target: "/v1/leases", body, optional };
+    const request = { method: "POST", target: "/v1/leases", body, headers: LENIENT, optional };
     const it = await this.transport.call(this, request, end);
     this.exists = true;
     this.path = `/v1/leases/${it.id}`;
@@ -88,6 +88,7 @@ export class Lease extends Scope {
    * @param {string} method @param {string} target @param {number} end @param {Buffer} [body]
    */
   call(method, target, end, body) {
-    return this.transport.call(new Scope(), { method, target, body, headers: this.headers }, end);
+    const headers = { ...this.headers, ...LENIENT };
+    return this.transport.call(new Scope(), { method, target, body, headers }, end);
   }
 }

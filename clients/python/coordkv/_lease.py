@@ -18,6 +18,8 @@ from ._values import seconds
 
 ENDED = ("session_expired", "no_session", "not_holder")
 
+LENIENT = {"prefer": "handling=lenient"}  # session_max lowers the ttl, and doesn't refuse it
+
 
 class Lease(Scope):
     """Each lease closes itself, so all close at once, and no signal interrupts a release."""
@@ -35,7 +37,7 @@ class Lease(Scope):
 
         # This needs no key: a lease whose response is lost stays empty, and expires.
         body = json.dumps({"ttl": f"{ttl:.3f}s", "name": process_name()}).encode()
-        request = Request("POST", "/v1/leases", body, optional=self._optional)
+        request = Request("POST", "/v1/leases", body, LENIENT, optional=self._optional)
         opened = transport.call(self, request, end)
         self.path = f"/v1/leases/{opened['id']}"
         self.headers = {"coord-session": opened["id"], "coord-session-secret": opened["secret"]}
@@ -79,9 +81,8 @@ class Lease(Scope):
         """Sends what must arrive while the lease exists."""
 
     def _call(self, request: Request, end: float) -> Any:
-        return self.transport.call(
-            self.transport.lasting, replace(request, headers=self.headers), end
-        )
+        headers = {**self.headers, **LENIENT}
+        return self.transport.call(self.transport.lasting, replace(request, headers=headers), end)
 
     def join(self, end: float = math.inf) -> None:
         if self._thread:  # there is always a limit, because a signal handler may block that thread

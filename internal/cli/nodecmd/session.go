@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"strings"
 	"syscall"
@@ -379,7 +380,8 @@ func openKept(ctx context.Context, a *command.Invocation, in *spec.OpenSession) 
 	defer cancel()
 	start := time.Now()
 	in.Secret = newSecret()
-	s, _, err := coord.Ask(ctx, a.Client, spec.OfSessions.Open, in)
+	lenient := http.Header{"Prefer": {"handling=lenient"}} // the keep-alives follow the granted ttl
+	s, _, err := coord.Ask(ctx, a.Client, spec.OfSessions.Open, in, lenient)
 	if err != nil {
 		return nil, command.Failed(err, "open a session")
 	}
