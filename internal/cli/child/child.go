@@ -13,7 +13,8 @@
 //     it and this process is a supervisor: a second process of this binary. An idle shell in the group shows its signals.
 //   - After Start, the signals SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1 and SIGUSR2 that this process receives are
 //     sent to the group instead, except for Reload. Signals that were ignored when this process started (nohup) remain
-//     ignored in both.
+//     ignored in both. SIGTERM is sent after 100 ms, and on Linux not at all if every process has
+//     got it by then, as from systemd.
 //   - When Wait returns, the program's work has ended. Processes that are left when the program
 //     exits are sent SIGTERM, unless they have got it already, and SIGKILL after the grace period.
 //     On Linux, processes in other sessions are left alone, unless somebody was still waiting for

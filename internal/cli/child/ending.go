@@ -46,10 +46,10 @@ func (s *supervisor) end(why endReason, kill time.Duration) {
 	s.why = why
 	s.kill = kill
 	left := s.left()
-	if why == byItself {
-		s.terminate(left, s.session)
-	} else {
+	if why != byItself {
 		s.signal(left, syscall.SIGTERM)
+	} else if !s.serviceStops() {
+		s.terminate(left, s.session)
 	}
 	s.signal(left, syscall.SIGCONT) // a suspended process wouldn't receive SIGTERM
 }

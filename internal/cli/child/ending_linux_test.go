@@ -90,3 +90,42 @@ func TestSIGTERMBelowSilentParent(t *testing.T) {
 	}
 	p.Wait()
 }
+
+// systemd signals each process. The caller's SIGTERM would then be the program's second one.
+func TestServiceStop(t *testing.T) {
+	for _, test := range []struct {
+		name              string
+		supervisor, group bool // these get SIGTERM before the caller
+		want              string
+	}{
+		{"whole service", true, true, "mark"},
+		{"only the processes of coord", true, false, "term mark"},
+		{"only the program's group", false, true, "term mark"},
+	} {
+		// A shell runs its traps in the order of the signals' numbers, so "mark" follows SIGTERM.
+		p := run(t, child.Command{Grace: patient}, `trap 'echo term' TERM; trap 'echo mark' WINCH; trap 'exit 0' USR1
+echo $PPID; echo $$; while :; do sleep 0.01; done`)
+		supervisor, program := p.pid(), p.pid()
+		if test.supervisor {
+			syscall.Kill(supervisor, syscall.SIGTERM)
+		}
+		if test.group {
+			syscall.Kill(-program, syscall.SIGTERM)
+			p.line()
+		}
+
+		for _, want := range []string{test.want, "term mark"} { // a repeated SIGTERM always arrives
+			p.Signal(syscall.SIGTERM)
+			p.Signal(syscall.SIGWINCH)
+			said := p.line()
+			if said != "mark" {
+				said += " " + p.line()
+			}
+			if said != want {
+				t.Errorf("%s: the program says %q, want %q", test.name, said, want)
+			}
+		}
+		p.Signal(syscall.SIGUSR1)
+		p.Wait()
+	}
+}

@@ -3,6 +3,7 @@
 package child
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/signal"
@@ -65,7 +66,8 @@ func (p *Process) forward(grace, drain time.Duration, instead func(*Process)) {
 		}
 	}
 
-	var retry <-chan time.Time // while the program waits for the terminal
+	var terminates <-chan time.Time // while a SIGTERM is held back; see serviceStopTime
+	var retry <-chan time.Time      // while the program waits for the terminal
 	tries := 0
 	for {
 		select {
@@ -76,10 +78,15 @@ func (p *Process) forward(grace, drain time.Duration, instead func(*Process)) {
 				told, drained = s, time.After(drain)
 			case stops && drained != nil:
 				endDrain(s) // the second signal is forwarded instead of the first
+			case s == syscall.SIGTERM && !p.together:
+				terminates = cmp.Or(terminates, time.After(serviceStopTime))
 			case s == syscall.SIGCONT && !p.terminal.giveTo(p.pid): // it stays in the background
 			default:
 				p.Signal(s.(syscall.Signal))
 			}
+		case <-terminates:
+			terminates = nil
+			p.Signal(syscall.SIGTERM)
 		case <-drained:
 			endDrain(told)
 

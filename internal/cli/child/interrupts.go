@@ -57,6 +57,8 @@ type interruption struct {
 	received  signalSet // in any way
 	heeded    signalSet // received while the program may not have ignored it
 
+	outsideTerm time.Duration // the look that found a SIGTERM before any was forwarded, or 0
+
 	handled bool // see Result
 
 	// direct holds an interrupt of the supervisor itself, which means that a whole service is being
@@ -94,6 +96,9 @@ func (s *supervisor) look() {
 	for _, sig := range interrupts {
 		if pending.has(sig) && !s.witnessed.has(sig) {
 			s.receive(sig, s.lastLook)
+			if sig == syscall.SIGTERM && !s.forwarded.has(sig) && !s.together {
+				s.outsideTerm = now
+			}
 		}
 	}
 	if len(s.direct) > 0 && !s.ends {
@@ -179,6 +184,11 @@ func (s *supervisor) forward(sig syscall.Signal) {
 	}
 
 	s.lookClosely()
+	if sig == syscall.SIGTERM && !s.forwarded.has(sig) && s.serviceStops() {
+		s.forwarded.add(sig)
+		return
+	}
+
 	arrived := s.together && s.groupHas(sig)
 	s.forwarded.add(sig)
 	s.receive(sig, never)
@@ -192,6 +202,27 @@ func (s *supervisor) forward(sig syscall.Signal) {
 	default:
 		s.send(sig)
 		s.send(syscall.SIGCONT) // a suspended process wouldn't receive it
+	}
+}
+
+// serviceStopTime is how long a service manager may take to send SIGTERM to one process after the
+// other. systemd begins with the caller, and nothing tells that signal from one for the caller
+// alone. So the caller holds SIGTERM back for this time.
+const serviceStopTime = 100 * time.Millisecond
+
+// serviceStops reports whether all processes have just got SIGTERM from outside. The witness alone
+// doesn't show that, because of a script's "kill 0". Nor does the supervisor, because of pkill.
+func (s *supervisor) serviceStops() bool {
+	return len(s.direct) > 0 && s.outsideTerm != 0 && clock()-s.outsideTerm < time.Second
+}
+
+// awaitServiceStop lets the SIGTERM of a whole service reach the witness, if the program has
+// already died of it.
+func (s *supervisor) awaitServiceStop() {
+	end := earlier(clock()+serviceStopTime, s.until)
+	for len(s.direct) > 0 && !s.ends && !s.received.has(syscall.SIGTERM) && clock() < end {
+		time.Sleep(time.Millisecond)
+		s.look()
 	}
 }
 

@@ -27,6 +27,7 @@ type Process struct {
 	in         *json.Decoder
 	pid        int
 	grant      string // see Command
+	together   bool   // see plan
 	warn       func(format string, args ...any)
 
 	// Only forward changes these after the start.
@@ -58,7 +59,7 @@ func Start(c Command) (*Process, error) {
 	}
 	in, isFile := c.Stdin.(*os.File)
 	together := isFile && p.terminal == nil && keepsOrphans && isTerminal(in)
-	p.foreground = p.terminal != nil
+	p.foreground, p.together = p.terminal != nil, together
 	if !p.foreground && !together {
 		p.terminal = controllingTerminal()
 	}

@@ -375,9 +375,10 @@ func (s *supervisor) childChanged(c childState) {
 		if s.witness == 0 && c.status.Signal() == syscall.SIGINT { // most likely Ctrl-C
 			s.receive(syscall.SIGINT, s.lastLook)
 		}
+		signal.Stop(s.direct) // it first delivers a signal that is on its way through the runtime
+		s.awaitServiceStop()
 		s.endWitness()
 		s.endAlarm()
-		signal.Stop(s.direct) // it first delivers a signal that is on its way through the runtime
 
 		s.exited, s.status = true, c.status
 		s.handled = s.status == 0 && s.sharedSIGINT()
