@@ -116,10 +116,12 @@ func (c *call) undo(in *spec.Undo) error {
 	if err := c.q.Done(); err != nil {
 		return err
 	}
+
+	statusBy := time.Now().Add(undoStatusWithin)
 	return c.withUndo(in, func(u *undo.Undo, start *spec.UndoStart) error {
 		began := c.s.now()
 		defer func() { c.waited = c.s.now().Sub(began) }()
-		out := c.newUndoStream(start)
+		out := c.newUndoStream(start, in.DryRun, statusBy)
 		var report *undo.Report
 		var err error
 		if in.DryRun {
@@ -127,6 +129,10 @@ func (c *call) undo(in *spec.Undo) error {
 		} else {
 			report, err = c.applyUndo(u, out.progress)
 			c.recordUndo(in, report, err)
+			if err != nil && report.Steps == 0 && out.withdraw() {
+				c.replied = false
+				return undoProblem(err)
+			}
 		}
 		c.failedInStream(err)
 		return out.end(c.undoEnd(report, err))
@@ -152,17 +158,23 @@ func (c *call) recordUndo(in *spec.Undo, r *undo.Report, err error) {
 
 func (c *call) undoEnd(r *undo.Report, err error) *spec.UndoEnd {
 	end := &spec.UndoEnd{Changes: r.Changes(), Deletions: r.Counts["delete"], Transactions: r.Steps, Lost: r.Lost, Notes: r.Notes, Warnings: r.Warnings}
-	refusal, refused := errors.AsType[*undo.Refusal](err)
-	switch {
-	case err == nil:
-		refusal = r.Refusal
-	case !refused:
+	switch _, refused := errors.AsType[*undo.Refusal](err); {
+	case refused:
+		end.Refusal = c.plainProblem(undoProblem(err))
+	case err != nil:
 		end.Error = c.plainProblem(err)
-	}
-	if refusal != nil {
-		end.Refusal = c.plainProblem(&problem.Error{What: refusal.Err, Hint: refusal.Next})
+	case r.Refusal != nil:
+		end.Refusal = c.plainProblem(undoProblem(r.Refusal))
 	}
 	return end
+}
+
+// undoProblem gives a refusal its hint.
+func undoProblem(err error) error {
+	if refusal, ok := errors.AsType[*undo.Refusal](err); ok {
+		return &problem.Error{What: refusal.Err, Hint: refusal.Next}
+	}
+	return err
 }
 
 // undoStream writes the lines of an undo. A scan of the journal can take longer than a client waits, so it repeats the progress meanwhile.
@@ -173,14 +185,21 @@ type undoStream struct {
 	w      *bufio.Writer // keeps its first error
 	flush  func() error
 	latest spec.UndoProgress
+	begun  bool // the status 200 is decided
 }
 
-const undoProgressEvery = 250 * time.Millisecond
+const (
+	undoProgressEvery = 250 * time.Millisecond
 
-func (c *call) newUndoStream(start *spec.UndoStart) *undoStream {
+	// undoStatusWithin is how long the status waits for the first change, so that it can still be
+	// that of a refusal. It is well below the time for which clients wait for a response.
+	undoStatusWithin = 5 * time.Second
+)
+
+func (c *call) newUndoStream(start *spec.UndoStart, dryRun bool, statusBy time.Time) *undoStream {
 	c.w.Header()["Content-Type"], c.replied = []string{"application/x-ndjson"}, true
 	c.w.Header()["X-Accel-Buffering"] = []string{"no"}
-	s := &undoStream{w: bufio.NewWriter(download{c}), flush: http.NewResponseController(c.w).Flush}
+	s := &undoStream{w: bufio.NewWriter(download{c}), flush: http.NewResponseController(c.w).Flush, begun: dryRun}
 	s.send(spec.UndoLine{Start: start})
 	ended := make(chan struct{})
 	var repeating sync.WaitGroup
@@ -189,18 +208,24 @@ func (c *call) newUndoStream(start *spec.UndoStart) *undoStream {
 		defer tick.Stop()
 		for {
 			select {
-			case <-tick.C:
-				s.sendProgress()
+			case now := <-tick.C:
+				s.sendProgress(now.After(statusBy))
 			case <-ended:
 				return
 			}
 		}
 	})
-	s.stop = func() {
+	s.stop = sync.OnceFunc(func() {
 		close(ended)
 		repeating.Wait()
-	}
+	})
 	return s
+}
+
+// withdraw ends the progress, and reports whether the response can still be another one.
+func (s *undoStream) withdraw() bool {
+	s.stop()
+	return !s.begun
 }
 
 func (s *undoStream) send(line spec.UndoLine) error {
@@ -210,10 +235,11 @@ func (s *undoStream) send(line spec.UndoLine) error {
 }
 
 // sendProgress leaves an error to the next line, or to the context of the request.
-func (s *undoStream) sendProgress() {
+func (s *undoStream) sendProgress(overdue bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if json.NewEncoder(s.w).Encode(spec.UndoLine{Progress: &s.latest}) == nil && s.w.Flush() == nil {
+	s.begun = s.begun || overdue || s.latest.All > 0
+	if s.begun && json.NewEncoder(s.w).Encode(spec.UndoLine{Progress: &s.latest}) == nil && s.w.Flush() == nil {
 		s.flush()
 	}
 }

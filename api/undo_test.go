@@ -31,3 +31,22 @@ func TestUndoLargerThanFreeJournal(t *testing.T) {
 		t.Errorf("the undo has restored %d nodes, and ends with %s; want %d, and no error", len(restored), end, 1+nodes)
 	}
 }
+
+// TestRefusedUndoFails: a client that checks only the status learns that nothing has come back.
+func TestRefusedUndoFails(t *testing.T) {
+	f := newFixture(t)
+	f.administer(&op.SetLevel{Level: stateversion.Newest})
+	f.must("POST", "/v1/counters/seats?add=1", "")
+	undo := fmt.Sprint("/v1/undo/counters/seats?to=", f.m.machine.Zxid())
+	f.must("POST", "/v1/counters/seats?add=1", "")
+
+	if r := f.send("POST", undo, ""); r.StatusCode != 400 || !strings.Contains(string(r.body), "--force") {
+		t.Errorf("the undo of a counter in use: got %d %s; want 400, and a hint", r.StatusCode, r.body)
+	}
+	if r := f.must("POST", undo+"&dry_run", ""); !strings.Contains(string(r.body), `"refusal"`) {
+		t.Errorf("the dry run: got %s; want the refusal", r.body)
+	}
+	if r := f.must("POST", undo+"&force", ""); !strings.Contains(string(r.body), `"changes":1`) {
+		t.Errorf("the undo with force: got %s; want one change", r.body)
+	}
+}

@@ -11,7 +11,8 @@ var UndoSubtree = newRoute[Undo, UndoLine](Info{
 	Summary: "Bring back deleted nodes, or restore a subtree to an earlier state",
 	Detail: "The member reads its journal, and writes with the permissions of the caller. It checks the limits first. A large undo takes several " +
 		"transactions, and the same request continues one that was interrupted. Without `compared`, a repetition also takes back what " +
-		"clients have done since. **Status 200 doesn't mean success:** the last line says how the undo has ended.",
+		"clients have done since. An undo that is refused or fails before its first change gets an error status, if that is known within " +
+		"5 seconds. After the status 200, **the last line says how the undo has ended.** A dry run has its refusal there too.",
 	Answer: "A stream with one such object in each line, at least every few seconds.", Formats: []string{"application/x-ndjson"},
 })
 
