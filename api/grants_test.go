@@ -280,7 +280,7 @@ func TestTimeCountsFromGrant(t *testing.T) {
 		o.stay(o.session(), "POST /v1/barriers/x/enter?count=2")
 		g := o.want(201, s, "POST /v1/barriers/x/enter?count=2")
 		o.pass(13 * time.Second)
-		o.want(200, s, "POST "+g.Release+"&wait=30s")
+		o.want(409, s, "POST "+g.Release+"&wait=30s")
 		o.want(200, nil, "GET /v1/sessions/"+s.Session)
 	})
 	inOutage(t, "a hold in a shortened lease", func(o *outage) {
@@ -332,6 +332,9 @@ func TestHolderWithoutPermissions(t *testing.T) {
 			o.allow(k.dir, perms)
 
 			o.want(200, s, k.renew+" "+g.Renew)
+			if perms == "a" && k.dir == grantKinds["place"].dir { // it leaves, but can't wait for the others
+				k.unpermitted = 403
+			}
 			o.want(k.unpermitted, s, k.release+" "+g.Release)
 			o.wantNodes(s, false)
 		})

@@ -20,7 +20,7 @@ import (
 // waitFor returns how long a request waits: ?wait=30s, Prefer: wait=30 (RFC 7240), or def. If a preference is above the
 // server's limit, the limit applies, and the response shows the wait in use. A ?wait above the limit is refused.
 //
-// HEAD doesn't wait, because its response doesn't depend on the event.
+// HEAD doesn't wait: it gets the response to a wait that is over.
 func (c *call) waitFor(p *spec.Patience, def time.Duration) time.Duration {
 	if c.r.Method == http.MethodHead {
 		return 0

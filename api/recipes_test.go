@@ -185,3 +185,20 @@ func TestContentLength(t *testing.T) {
 		}
 	}
 }
+
+// TestWaitInVainFails: a client that checks only the status doesn't pass.
+func TestWaitInVainFails(t *testing.T) {
+	f := newFixture(t)
+	f.must("PUT", "/v1/barriers/x", "")
+	f.must("PUT", "/v1/latches/x?count=1", "")
+	for _, path := range []string{"/v1/barriers/x", "/v1/latches/x"} {
+		f.must("GET", path, "")
+		for _, r := range []struct{ method, query, header string }{
+			{"GET", "?wait=1ms", "Accept: */*"}, {"GET", "?wait=0s", "Accept: */*"}, {"HEAD", "?wait=1m", "Accept: */*"}, {"GET", "", "Prefer: wait=0"},
+		} {
+			if got := f.send(r.method, path+r.query, "", r.header); got.StatusCode != 409 {
+				t.Errorf("%s %v: got the status %d, want 409", path, r, got.StatusCode)
+			}
+		}
+	}
+}

@@ -40,7 +40,7 @@ func TestWaitSeesTheEvent(t *testing.T) {
 		waiter := o.later(nil, "GET /v1/barriers/x?wait=1m")
 		o.want(200, nil, `POST /v1/txn {"ops":[{"op":"delete","path":"/barriers/x"},{"op":"create","path":"/barriers/x"}]}`)
 		o.gets("the waiter", waiter, `"closed":false`)
-		o.gets("a later waiter", o.later(nil, "GET /v1/barriers/x?wait=1s"), `"closed":true`)
+		o.gets("a later waiter", o.later(nil, "GET /v1/barriers/x?wait=1s"), `still_closed`)
 	})
 	inOutage(t, "latch", func(o *outage) {
 		o.want(200, nil, "PUT /v1/latches/x?count=1")
@@ -78,7 +78,7 @@ func TestBarrierRequestsRepeated(t *testing.T) {
 		o.gets("the first participant", entered, "201")
 		o.want(201, &s, enter)
 		o.want(409, &s, "POST /v1/barriers/x/enter?count=3")
-		o.gets("a short leave", o.later(&s, leave+"1s"), `"over":false`)
+		o.gets("a short leave", o.later(&s, leave+"1s"), `still_closed`)
 		again := o.later(&s, leave+"5m")
 		if len(again) > 0 {
 			o.Fatalf("the repeated leave hasn't waited: %s", <-again)

@@ -37,6 +37,9 @@ var recipeHints = map[string]map[op.Code]string{
 	"/v1/barriers/{id}/enter": {
 		op.Timeout: "Enter again with a longer ?wait. GET /v1/barriers/{id}/round shows how many have entered.",
 	},
+	"/v1/barriers/{id}/leave": {
+		op.StillClosed: "Send the request again to wait longer. GET /v1/barriers/{id}/round shows how many are still in it.",
+	},
 	"/v1/barriers": {
 		op.SessionExpired: "Enter again with POST /v1/barriers/{id}/enter, without Coord-Session or in a new session.",
 	},
