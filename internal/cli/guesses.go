@@ -133,7 +133,7 @@ var guesses = []guess{
 	{"locks acquire", "-n, -nb, -nonblock, -try", "", "it gives up at once, unless you give --wait DURATION"},
 	{"lock", "-n", "--try", "for Consul's semaphore, use --limit N"},
 	{"lock", "-try", "--wait DURATION", "--try gives up at once"},
-	{waiting, "-w, -timeout, --timeout", "--wait DURATION", "--timeout limits only each request"},
+	{waiting, "-w, -timeout, --timeout", "--wait DURATION", ""},
 	{"", "-n, -nb, -nonblock, -nonblocking, -no-wait", "--try", ""},
 	{locking, "-s", "--shared", ""},
 	{locking, "-x, -exclusive", "", "a lock is exclusive unless you give --shared"},

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/test/testenv"
 )
 
 func eachCommand(c *cobra.Command) []*cobra.Command {
@@ -90,48 +89,6 @@ func TestEveryFlagReadsUnits(t *testing.T) {
 	}
 	if checked < 100 {
 		t.Errorf("only %d flags were checked", checked)
-	}
-}
-
-// TestTimeoutWarning: a wait that outlasts a typed --timeout goes on, and a warning names its limit.
-func TestTimeoutWarning(t *testing.T) {
-	testenv.NeedProcesses(t)
-	t.Setenv("COORD_ENDPOINTS", startMember(t))
-	for _, line := range []string{"locks acquire held --ttl 5m", "barriers close closed", "config set app k v"} {
-		if r := execute(t.Context(), "", words(line)...); r.code != 0 {
-			t.Fatalf("%s: %s", line, r.show())
-		}
-	}
-
-	t.Setenv("COORD_TIMEOUT", "2s")
-	untyped := start(t, words("lock held -- go")...)
-	limited := start(t, words("lock held --timeout 2s --wait 1h -- go")...)
-
-	const wait, kill = "use --wait 2s", "under timeout(1)"
-	running := map[*process]string{}
-	for line, want := range map[string]string{
-		"lock held -- go": wait, "barrier pair --count 2 -- go": wait, "queues pop empty": wait,
-		"barriers wait closed": wait, "latches wait unset": wait,
-		"watch /k": kill, "config watch app": kill, "services watch web": kill, "groups watch g": kill, "elections watch e": kill,
-	} {
-		running[start(t, words("--timeout 2s "+line)...)] = want
-	}
-
-	for p, want := range running {
-		until(t, strings.Join(p.args, " ")+" warned", func() bool { return strings.Contains(p.err.String(), want) })
-		if len(p.code) > 0 {
-			t.Errorf("%q has ended: %s", p.args, p.err.String())
-		}
-		p.interrupt()
-		p.wait(t)
-	}
-
-	for _, p := range []*process{limited, untyped} {
-		p.interrupt()
-		p.wait(t)
-		if strings.Contains(p.err.String(), "WARNING") {
-			t.Errorf("%q warns: %s", p.args, p.err.String())
-		}
 	}
 }
 

@@ -71,6 +71,24 @@ func TestBarrierTogether(t *testing.T) {
 	}
 }
 
+// TestBarrierInterrupted: the exit code 0 would tell a script that all programs have ended.
+func TestBarrierInterrupted(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	c := startCluster(t, 1)
+	const stopsCleanly = "trap 'exit 0' TERM; echo begun; while :; do sleep 0.05; done"
+	working := c.command("barrier", "step", "--count", "2", "--", "sh", "-c", stopsCleanly)
+	stopped := c.command("barrier", "step", "--count", "2", "--", "sh", "-c", stopsCleanly)
+	if working.line() != "begun" || stopped.line() != "begun" {
+		t.Fatal("the round didn't begin")
+	}
+
+	stopped.cmd.Process.Signal(syscall.SIGTERM)
+	if _, code := stopped.ends(); code != 143 || !strings.Contains(stopped.errs.String(), "without waiting for the others") {
+		t.Errorf("after SIGTERM, got exit code %d and %q; want 143, and the reason", code, &stopped.errs)
+	}
+}
+
 // TestMembershipLost: a member is in the group while its program runs. If it is removed, the program is stopped.
 func TestMembershipLost(t *testing.T) {
 	testenv.Long(t)

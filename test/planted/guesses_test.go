@@ -10,7 +10,7 @@ var guessBugs = []bug{
 	{"megabytes-are-guessed", "16MB is read as 16 MiB", []edit{
 		{"internal/base/units/units.go", `case strings.TrimSuffix(strings.ToUpper(unit), "B"):`, `case strings.TrimSuffix(strings.ToUpper(unit), "B"), string(unit[0]):`},
 	}, "internal/base/units"},
-	{"timeout-of-variable-warns", "COORD_TIMEOUT makes each long wait warn", []edit{
-		{"internal/cli/command/timeout.go", `a.from["timeout"] != byFlag`, `a.from["timeout"] == byDefault`},
+	{"timeout-of-variable-ends-wait", "COORD_TIMEOUT ends the wait for a lock", []edit{
+		{"internal/cli/command/wrap.go", `a.from["timeout"] == byFlag`, `a.from["timeout"] != byDefault`},
 	}, "internal/cli"},
 }

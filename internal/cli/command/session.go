@@ -22,7 +22,7 @@ func (a *Invocation) InSessions(ctx context.Context, name string, ttl time.Durat
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	late := time.AfterFunc(time.Second, func() {
-		a.Note("%s; trying for %s (--timeout)", a.refusalOr("no member has opened a session yet"), a.Timeout)
+		a.Note("%s; trying for %s (%s)", a.refusalOr("no member has opened a session yet"), a.Timeout, a.timeoutSetting())
 	})
 	defer late.Stop()
 	limit := time.AfterFunc(a.Timeout, func() { stop(context.DeadlineExceeded) })

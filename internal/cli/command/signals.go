@@ -107,7 +107,7 @@ func LeaveAtHangup(isWorker bool) {
 	}
 }
 
-// Interrupted returns the error of a command that was interrupted before its program started.
+// Interrupted returns the error of a command that was interrupted while it waited.
 func Interrupted(ctx context.Context, what string) error {
 	code := child.Signalled + int(cmp.Or(interruptOf(ctx), syscall.SIGINT))
 	return &Error{Child: true, Code: code, Err: errors.New(what), Why: context.Cause(ctx).Error()}

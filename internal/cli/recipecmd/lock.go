@@ -98,6 +98,10 @@ func (o *lockFlags) run(ctx context.Context, a *command.Invocation, args []strin
 	if len(names) > 1 && o.AtLeast > 0 {
 		return command.UsageError(a.Cmd, errors.New("--at-least works only with one lock, because released locks would stay taken if another one isn't free"))
 	}
+	if !o.try {
+		o.MaxWait = a.WaitLimit(o.MaxWait)
+	}
+
 	var held []*lock.Held
 	return o.Obtain(ctx, a, command.Acquisition{
 		Get: func(ctx context.Context, s *coord.Session) (err error) {
@@ -106,11 +110,11 @@ func (o *lockFlags) run(ctx context.Context, a *command.Invocation, args []strin
 			}
 			return err
 		},
-		Failed: func(err error) error { return o.notHeld(ctx, names, err) },
+		Failed: func(err error) error { return o.notHeld(ctx, a, names, err) },
 		Use: func(s *coord.Session) error {
 			t, forget := o.combine(names, held)
 			defer forget()
-			t.Final = o.AtLeast > 0 && (o.try || a.Cmd.Flags().Changed("wait")) // its own minimum hold would look like another's run
+			t.Final = o.AtLeast > 0 && (o.try || o.MaxWait > 0 || a.Cmd.Flags().Changed("wait")) // its own minimum hold would look like another's run
 			return o.RunProgram(ctx, a, s, t, program)
 		},
 	})
@@ -225,7 +229,7 @@ func alone(take func(*lock.Mutex, context.Context) (*lock.Held, error)) func(con
 }
 
 // notHeld returns the error if the locks weren't acquired. With several locks, it names the one that wasn't free.
-func (o *lockFlags) notHeld(ctx context.Context, names []string, err error) error {
+func (o *lockFlags) notHeld(ctx context.Context, a *command.Invocation, names []string, err error) error {
 	h, held := errors.AsType[*lock.HeldError](err)
 	name, what := names[0], locksNamed(names)
 	if e, ok := errors.AsType[*command.Error](err); ok {
@@ -252,7 +256,7 @@ func (o *lockFlags) notHeld(ctx context.Context, names []string, err error) erro
 	}
 	e.Why += " at once"
 	if o.MaxWait > 0 && errors.Is(err, context.DeadlineExceeded) {
-		e.Why = e.Why[:len(e.Why)-len(" at once")] + fmt.Sprintf(" after %s (--wait)", o.MaxWait)
+		e.Why = e.Why[:len(e.Why)-len(" at once")] + fmt.Sprintf(" after %s (%s)", o.MaxWait, a.WaitFlag())
 	}
 	return e
 }

@@ -85,14 +85,17 @@ func (o *popFlags) run(ctx context.Context, a *command.Invocation, args []string
 		return command.UsageError(a.Cmd, errors.New("--parallel and --job-timeout need --keep and a program"))
 	case o.keep:
 		return o.work(ctx, a, args)
+	case !o.try:
+		o.MaxWait = a.WaitLimit(o.MaxWait)
 	}
+
 	var x *queue.Item
 	return o.Obtain(ctx, a, command.Acquisition{
 		Get: func(ctx context.Context, s *coord.Session) (err error) {
 			x, err = o.take(ctx, a, s, args[0])
 			return err
 		},
-		Failed: func(err error) error { return o.notTaken(ctx, args, err) },
+		Failed: func(err error) error { return o.notTaken(ctx, a, args, err) },
 		Use:    func(s *coord.Session) error { return o.use(ctx, a, s, x, args) },
 	})
 }
@@ -276,7 +279,7 @@ func printItem(ctx context.Context, a *command.Invocation, s *coord.Session, nam
 	return x.Ack(limited)
 }
 
-func (o *popFlags) notTaken(ctx context.Context, args []string, err error) error {
+func (o *popFlags) notTaken(ctx context.Context, a *command.Invocation, args []string, err error) error {
 	name := args[0]
 	switch {
 	case ctx.Err() != nil:
@@ -289,7 +292,7 @@ func (o *popFlags) notTaken(ctx context.Context, args []string, err error) error
 		Next: command.Proposal("queues show", name),
 	}
 	if o.MaxWait > 0 {
-		e.Why += fmt.Sprintf("; gave up after %s (--wait)", o.MaxWait)
+		e.Why += fmt.Sprintf("; gave up after %s (%s)", o.MaxWait, a.WaitFlag())
 	}
 	if len(args) == 1 {
 		e.Child, e.Code = false, command.ExitNotFound
