@@ -1148,6 +1148,7 @@ var Transport = class {
 // src/lease.js
 var ENDED = ["session_expired", "no_session", "not_holder"];
 var PROCESS_NAME = `${(0, import_node_os.hostname)()}:${process.pid}`;
+var LENIENT = { prefer: "handling=lenient" };
 var RELEASE_LIMIT = PATIENCE + 1e3;
 var Lease = class extends Scope {
   static {

@@ -8,6 +8,7 @@ import { milliseconds, toJson } from "./values.js";
 
 export const ENDED = ["session_expired", "no_session", "not_holder"];
 export const PROCESS_NAME = `${hostname()}:${process.pid}`;
+const LENIENT = { prefer: "handling=lenient" }; // session_max lowers the ttl instead of refusing it
 
 // An empty lease gets past one silent member, but isn't worth a longer delay of an exit or a close.
 export const RELEASE_LIMIT = PATIENCE + 1000;
