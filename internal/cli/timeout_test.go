@@ -31,7 +31,7 @@ func TestTimeoutLimitsWait(t *testing.T) {
 	var patient []*process
 	for _, line := range []string{
 		"lock held -- go", "barriers wait closed", "lock held --timeout 2s --wait 1h -- go", "barriers wait closed --timeout 2s --wait 1h",
-		"elect led --timeout 2s -- go", "queues pop idle --keep --timeout 2s",
+		"elect led --timeout 2s -- go", "queues pop idle --keep --timeout 2s", "watch /quiet --timeout 2s", "watch /quiet --once",
 	} {
 		patient = append(patient, start(t, words(line)...))
 	}
@@ -41,6 +41,7 @@ func TestTimeoutLimitsWait(t *testing.T) {
 		"lock held -- go": command.ExitNotAcquired, "barrier pair --count 2 -- go": command.ExitNotAcquired,
 		"queues pop empty": command.ExitNotFound, "queues pop empty -- go": command.ExitNotAcquired,
 		"barriers wait closed": command.ExitUnavailable, "latches wait unset": command.ExitUnavailable,
+		"watch /quiet --once": command.ExitUnavailable,
 	} {
 		limited[start(t, words("--timeout 4s "+line)...)] = want
 	}
