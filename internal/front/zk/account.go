@@ -68,8 +68,7 @@ func (c *conn) joinAccount(who *access.Caller) bool {
 	}
 
 	if isNew && c.s.Guard.LogsInTooOften(who) {
-		c.pausedUntil = c.s.now() + pause
-		time.AfterFunc(pause, c.wake)
+		c.pause(pause)
 	}
 	return true
 }

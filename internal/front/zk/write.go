@@ -164,9 +164,16 @@ func (c *conn) reply(w *write, res *op.Result) {
 	}
 	if err != nil {
 		c.explain(w.request, err)
+		if err.Code == op.MixedDialect {
+			c.pause(refusedLockPause)
+		}
 	}
 	c.done(w.request, w.verb.String(), err)
 }
+
+// refusedLockPause follows the refusal of a lock node. Curator's LeaderSelector with autoRequeue
+// tries again at once after any error, so it would write in a loop for the whole of coord's term.
+const refusedLockPause = 100 * time.Millisecond
 
 func appendResult(b []byte, o jute.Opcode, res *op.Result) []byte {
 	switch o {

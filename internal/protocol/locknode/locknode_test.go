@@ -39,3 +39,32 @@ func TestSlots(t *testing.T) {
 		}
 	}
 }
+
+func TestIgnores(t *testing.T) {
+	const (
+		curator = "_c_8a7f1c5e-2f0b-4f6e-9d55-0c8f5a7b1e11-"
+		hex     = "8a7f1c5e2f0b4f6e9d550c8f5a7b1e11"
+		number  = "0000000007"
+	)
+	others := [...]string{curator + "__WRIT__", curator + "__READ__", curator + "latch-", curator + "slot2-"}
+
+	for stem, want := range map[string][len(others)]bool{
+		curator + "lock-":      {true, true, true, true},
+		curator + "__WRIT__":   {false, false, true, true},
+		curator + "__READ__":   {false, false, true, true},
+		curator + "latch-":     {true, true, false, true},
+		hex + "__lock__":       {true, true, true, true},
+		hex + "__rlock__":      {true, true, true, true},
+		curator + "lease-":     {}, // Curator's semaphore counts all nodes
+		"_c_" + hex + "-lock-": {}, // go-zookeeper
+		"lock-":                {},
+		"_c_lock-":             {},
+		"x__lock__":            {},
+	} {
+		for i, other := range others {
+			if got := Ignores(stem+number, other+number); got != want[i] {
+				t.Errorf("Ignores(%q, %q) = %t, want %t", stem+number, other+number, got, want[i])
+			}
+		}
+	}
+}
