@@ -69,7 +69,7 @@ func NewElection(conn recipe.Conn, c Candidacy) (*Election, error) {
 func (e *Election) nodeData(arrived op.Zxid) []byte {
 	return encode(participantData{
 		Owner: e.c.ID, Label: Label{Metadata: e.c.Value}, Priority: e.c.Priority, Arrived: arrived,
-		Grace: max(e.c.Grace, minGrace).Milliseconds(),
+		Grace: max(e.c.Grace, minGrace).Milliseconds(), Scheme: e.c.Scheme,
 	})
 }
 
@@ -406,12 +406,12 @@ func (t *Term) Resign(context.Context) error {
 // Lost waits until the leader must stop and returns the reason, like Grant.Lost. If the error matches ErrHandover, the successor
 // waits for Resign.
 func (t *Term) Lost(ctx context.Context) error {
-	return t.queue.waitUntilLost(ctx, &queuePosition{path: t.Path, zxid: t.Token, leads: true}, t.Token, t.Token, t.record)
+	return t.queue.waitUntilLost(ctx, &queuePosition{path: t.Path, zxid: t.Token, leads: true}, t.Token, t.record)
 }
 
 // Over is like Lost, but goes on waiting during a handover.
 func (t *Term) Over(ctx context.Context) error {
-	return t.queue.waitUntilLost(ctx, &queuePosition{path: t.Path, zxid: t.Token}, t.Token, 0, t.record)
+	return t.queue.waitUntilLost(ctx, &queuePosition{path: t.Path, zxid: t.Token}, t.Token, t.record)
 }
 
 // InTerm returns the term in which the session leads an election. Token 0 means any term. The error is not_holder. If it matches

@@ -162,7 +162,10 @@ func deposing(ctx context.Context, r recipe.Reader, i *ElectionInfo, enforced bo
 	leader := i.Holders[0]
 	leader.Path = op.Join(i.Dir, i.Leader.node) // if the leader has changed between the two reads, this node is gone
 	if leader.grace > 0 && enforced {
-		data := participantData{Owner: leader.Owner, Label: leader.Label, Priority: leader.Priority, Grace: leader.grace.Milliseconds()}
+		data := participantData{
+			Owner: leader.Owner, Label: leader.Label, Priority: leader.Priority,
+			Grace: leader.grace.Milliseconds(), Scheme: leader.scheme,
+		}
 		// Recognised by fsm/accepted.go.
 		return []op.Op{&op.Set{Path: leader.Path, Data: encode(data), If: op.Always}}, nil
 	}

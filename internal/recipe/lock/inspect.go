@@ -26,7 +26,8 @@ type Participant struct {
 	Slots    int     // size of the semaphore; 0 if the lock isn't one
 	Since    op.Time // time of the grant, or of the arrival
 
-	foreign bool // created by another client library
+	foreign bool   // created by another client library
+	scheme  string // see participantData
 	grace   time.Duration
 	arrived op.Zxid
 	number  uint64
@@ -210,7 +211,7 @@ func (i *Info) add(n op.Node) {
 	i.Waiters = append(i.Waiters, Participant{
 		Path: n.Path, Token: n.Stat.Czxid, Session: n.Stat.EphemeralOwner, Owner: c.Owner, Label: c.Label,
 		Priority: c.Priority, Shared: locknode.Shared(name), Slots: locknode.Slots(name), Since: n.Stat.Ctime,
-		grace: time.Duration(c.Grace) * time.Millisecond, arrived: c.Arrived,
+		grace: time.Duration(c.Grace) * time.Millisecond, arrived: c.Arrived, scheme: c.Scheme,
 		foreign: !ours, number: number, kind: n.Stat.Kind, ttl: n.Stat.TTL, mzxid: n.Stat.Mzxid, mtime: n.Stat.Mtime,
 	})
 }

@@ -81,10 +81,8 @@ func NewLock(c recipe.Conn, s Spec) (*Lock, error) {
 	if l.rand == nil {
 		l.rand = crand.Reader
 	}
-	l.waitQueue = waitQueue{
-		conn: c, dir: dir, data: encode(participantData{Owner: s.Owner, Label: s.Label, Scoped: s.Scoped}), delay: s.Delay,
-		stays: needsDirectory(s.Scheme),
-	}
+	data := encode(participantData{Owner: s.Owner, Label: s.Label, Scoped: s.Scoped, Scheme: s.Scheme})
+	l.waitQueue = waitQueue{conn: c, dir: dir, data: data, delay: s.Delay, stays: needsDirectory(s.Scheme)}
 	return l, nil
 }
 
@@ -125,7 +123,6 @@ type Grant struct {
 
 	queue  waitQueue
 	record string
-	first  op.Zxid // of the grant, if the holder was the first participant
 }
 
 // HeldError is the error if a lock is held by another client. Its code is lock_held. If a context ended the waiting,
@@ -204,11 +201,7 @@ var errBusy = errors.New("busy")
 
 func (l *Lock) granted(p *queuePosition) *Grant {
 	l.tidy(p.record)
-	g := &Grant{Name: l.spec.Name, Token: p.token, Path: p.path, Owner: l.spec.Owner, queue: l.waitQueue, record: p.record}
-	if p.rank.Position == 0 || l.isExclusive() {
-		g.first = p.zxid
-	}
-	return g
+	return &Grant{Name: l.spec.Name, Token: p.token, Path: p.path, Owner: l.spec.Owner, queue: l.waitQueue, record: p.record}
 }
 
 // seemsTaken guesses whether an exclusive lock has participants, if that costs no round trip. A wrong guess costs a write.
@@ -565,5 +558,5 @@ func (g *Grant) check() error {
 // Lost waits until the lock is no longer held, and returns the reason: not_holder if Release or Break deleted its node;
 // session_expired if the session is lost or can't be confirmed. If ctx ends first, Lost returns its error.
 func (g *Grant) Lost(ctx context.Context) error {
-	return g.queue.waitUntilLost(ctx, &queuePosition{path: g.Path, zxid: g.Token}, g.Token, g.first, g.record)
+	return g.queue.waitUntilLost(ctx, &queuePosition{path: g.Path, zxid: g.Token}, g.Token, g.record)
 }

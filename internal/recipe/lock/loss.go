@@ -4,12 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"sync"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/locknode"
-	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -112,13 +109,13 @@ func (l *waitQueue) askedToResign(term, at op.Zxid) error {
 }
 
 // waitUntilLost waits until the node of p is deleted, or if p leads, until it is asked to resign.
-// token is the fencing token of the grant. See awaitLoss for granted.
-func (l *waitQueue) waitUntilLost(ctx context.Context, p *queuePosition, token, granted op.Zxid, record string) error {
+// token is the fencing token of the grant.
+func (l *waitQueue) waitUntilLost(ctx context.Context, p *queuePosition, token op.Zxid, record string) error {
 	within, end := l.during(ctx)
 	defer end()
 
 	for {
-		gone, changed, err := l.awaitLoss(within, p, granted)
+		gone, changed, err := l.awaitLoss(within, p)
 		if err == nil && !gone && !changed { // the watch may have missed events
 			gone, changed, err = l.readLoss(within, p, token)
 		}
@@ -137,19 +134,11 @@ func (l *waitQueue) waitUntilLost(ctx context.Context, p *queuePosition, token, 
 }
 
 // awaitLoss waits until the holder's node is deleted, that of a leader is changed, or events may
-// have been missed. If granted is the zxid at which the holder was the first participant, and
-// errors are logged, it also watches who arrives from then on. Other holders don't, so that an
-// arrival wakes at most one.
-func (l *waitQueue) awaitLoss(ctx context.Context, p *queuePosition, granted op.Zxid) (gone, changed bool, err error) {
+// have been missed.
+func (l *waitQueue) awaitLoss(ctx context.Context, p *queuePosition) (gone, changed bool, err error) {
 	f := watch.Filter{Path: p.path, Types: watch.TypesOf(op.Deleted)}
-	log := recipe.Log(l.conn)
-	logs := granted != 0 && log.Enabled(ctx, slog.LevelError)
-	if logs {
-		f = watch.Filter{Path: l.dir, Scope: watch.Children, Types: watch.TypesOf(op.Created, op.Deleted)}
-		p.zxid = max(p.zxid, granted)
-	}
 	if p.leads { // a watch of the node alone wouldn't end when the directory's ACL hides transfers
-		f = watch.Filter{Path: l.dir, Scope: watch.Children, Types: f.Types | watch.TypesOf(op.Changed)}
+		f = watch.Filter{Path: l.dir, Scope: watch.Children, Types: watch.TypesOf(op.Deleted, op.Changed)}
 	}
 
 	err = l.awaitEvents(ctx, p, f, func(list []op.Event) bool {
@@ -157,18 +146,7 @@ func (l *waitQueue) awaitLoss(ctx context.Context, p *queuePosition, granted op.
 			changed = changed || (ev.Path == p.path && ev.Type == op.Changed)
 			gone = gone || (ev.Path == p.path && deleted(ev))
 		}
-		if gone || changed {
-			return true
-		}
-
-		for _, ev := range list {
-			if logs && ev.Type == op.Created && l.isStranger(ctx, p, ev) {
-				logs = false
-				log.Error("a client with another naming scheme may hold this lock too; give coord the scheme of that client",
-					"path", l.dir, "node", op.Base(ev.Path), "scheme", locknode.Family(ev.Path))
-			}
-		}
-		return false
+		return gone || changed
 	})
 	return gone, changed, err
 }

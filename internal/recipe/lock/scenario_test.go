@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/scenariofile"
@@ -28,7 +27,9 @@ import (
 //	cancel WHO               ends the context of WHO
 //	expire S, close S        ends the session, by expiry or by its owner; the client notices it
 //	foreign S PATH [plain]   creates a node of another client library: a sequence node, or one with this name
-//	hold WHO                 waits for the loss of the lock or term, with a log
+//	zookeeper PATH           tries to create a sequence node in a new session of the ZooKeeper port
+//	upgrade                  raises the state version to the newest
+//	hold WHO                 waits for the loss of the lock or term
 //	held S NAME              asks whether the session holds the lock
 //	delete PATH
 //	touch WHO                writes to the node of WHO
@@ -113,6 +114,12 @@ func (s *scenario) command(t *testing.T, d *datadriven.TestData) string {
 			Path: word(1), Data: []byte("10.0.0.7"), Kind: op.Ephemeral, Sequence: !d.HasArg("plain"), Parents: true,
 		}}, 0)
 		s.say("%s %v", res.Path, res.Err)
+	case "zookeeper":
+		id := s.apply(&op.Request{Op: &op.OpenSession{Secret: op.Hash{1}, ZooKeeper: true}}, 0).Session.ID
+		res := s.apply(&op.Request{Session: id, Op: &op.Create{Path: word(0), Kind: op.Ephemeral, Sequence: true}}, 0)
+		s.say("%v", res.Err)
+	case "upgrade":
+		s.apply(&op.Request{Op: &op.SetLevel{Level: stateversion.Newest}}, 0)
 	case "hold":
 		s.hold(word(0))
 	case "held":
@@ -195,26 +202,11 @@ func (s *scenario) lock(d *datadriven.TestData, who, name string) {
 	s.acts[who] = a
 }
 
-// logging is a connection whose log is the output of the scenario.
-type logging struct {
-	*conn
-	out io.Writer
-}
-
-func (c logging) Log() *slog.Logger {
-	return slog.New(slog.NewTextHandler(c.out, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
-		if a.Key == slog.TimeKey {
-			return slog.Attr{}
-		}
-		return a
-	}}))
-}
-
 func (s *scenario) hold(who string) {
 	a := s.acts[who]
 	s.spawn(who, func(ctx context.Context, t *task) {
 		defer stopped()
-		c := logging{s.session(who).as(t), &s.out}
+		c := s.session(who).as(t)
 		if a.term != nil {
 			term := &Term{Token: a.term.Token, Path: a.term.Path, queue: a.term.queue, record: a.term.record}
 			term.queue.conn = c

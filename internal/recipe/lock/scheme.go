@@ -13,8 +13,9 @@ import (
 // Sharing a lock with Curator or kazoo.
 //
 // Each of their recipes recognizes only nodes with its own mark right before the number, so no name suits all of them. Without a
-// scheme, a participant follows the first node of the directory. That isn't enough if it is the first one itself: the other
-// library would ignore its node. With a scheme, it always uses that library's names, and refuses to wait behind others.
+// scheme, a participant of a lock follows the first node of the directory. If it is the first one
+// itself, the state machine refuses the recipes that would ignore it (fsm/zookeeper.go). With a
+// scheme, it always uses that library's names, and refuses to wait behind others.
 
 // The naming schemes.
 const (
@@ -91,23 +92,6 @@ func (l *Lock) awaitDowngraded(ctx context.Context, p *queuePosition, wait bool)
 		}
 	}
 	return nil
-}
-
-// isStranger reports whether a new node is a participant of another library that ignores p. coord's own clients may arrive
-// with other names too, but they move or leave.
-func (l *waitQueue) isStranger(ctx context.Context, p *queuePosition, ev op.Event) bool {
-	if scheme := locknode.Family(ev.Path); scheme == "" || scheme == namingScheme(p.name()) {
-		return false
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, reasonTime) // the next event may be a loss
-	defer cancel()
-	n, err := l.participant(ctx, op.Base(ev.Path), ev.Zxid)
-	if n == nil || err != nil {
-		return false
-	}
-	_, ours := participantOf(n.Data)
-	return !ours
 }
 
 // addStrangers moves the waiters to the holders that another library regards as holders, because it ignores the nodes before them.

@@ -52,6 +52,9 @@ type participantData struct {
 	Priority int  `json:"priority,omitempty"`
 	Scoped   bool `json:"scoped,omitempty"` // see Spec
 
+	// Scheme is empty unless the client has chosen one. Recognised by locknode.HasDefaultScheme.
+	Scheme string `json:"scheme,omitempty"`
+
 	Arrived op.Zxid `json:"arrived,omitempty"` // see queuePosition
 	Grace   int64   `json:"grace,omitempty"`   // milliseconds that a leader gets to resign; 0 if its release can't be asked to
 }
