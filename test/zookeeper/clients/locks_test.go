@@ -20,7 +20,7 @@ import (
 type sharing struct{ recipe, command string }
 
 // testSharedLocks lets coord and a library use one lock. The library's program takes the commands "try RECIPE PATH" and
-// "take RECIPE PATH", which answer "held" or "busy", and "release".
+// "take RECIPE PATH", which answer "held", "busy" or, for BadArguments, "refused", and "release".
 func testSharedLocks(t *testing.T, classes string) {
 	if *on != "coord" {
 		t.Skip("ZooKeeper has no coord lock")
@@ -34,6 +34,8 @@ func testSharedLocks(t *testing.T, classes string) {
 				{"latch", "elect --scheme curator-latch"}, {"selector", "elect --scheme curator-mutex"},
 			})
 			l.readsWith("lock --scheme curator-rw --shared")
+			l.excludes([]sharing{{"writer", "lock"}, {"reader", "lock"}, {"latch", "elect"}})
+			l.refuses("curator-mutex", []sharing{{"mutex", "lock"}, {"mutex", "lock --shared"}})
 		},
 		"kazoo": func(t *testing.T) {
 			l := newLibrary(t, "/usr/bin/python3", "testdata/holder.py")
@@ -42,8 +44,13 @@ func testSharedLocks(t *testing.T, classes string) {
 				{"election", "elect --scheme kazoo"},
 			})
 			l.readsWith("lock --scheme kazoo --shared")
-			l.withoutScheme()
+			l.refuses("kazoo", []sharing{
+				{"mutex", "lock"}, {"writer", "lock --shared"}, {"reader", "lock"}, {"election", "elect"},
+			})
+			l.waitsForCurator()
+			l.withWrongScheme()
 		},
+		"go": testGoLockWaits,
 	})
 }
 
@@ -52,11 +59,17 @@ type library struct {
 	*process
 	member *servers.Member
 	zk     *zk.Conn
+	paths  int
 }
 
 func newLibrary(t *testing.T, args ...string) *library {
 	m := servers.Coord(t, servers.Options{}).Members[0]
-	return &library{spawn(t, append(args, m.Addr)...), m, connect(t, m.Addr, nil)}
+	return &library{spawn(t, append(args, m.Addr)...), m, connect(t, m.Addr, nil), 0}
+}
+
+func (l *library) newPath() string {
+	l.paths++
+	return fmt.Sprint("/app/", l.paths)
 }
 
 // coord returns the arguments of a command.
@@ -78,8 +91,8 @@ func (l *library) awaitNodes(path string, n int) {
 
 // excludes passes each lock from coord, which comes first, to the library and back.
 func (l *library) excludes(all []sharing) {
-	for i, s := range all {
-		path := fmt.Sprint("/app/", i)
+	for _, s := range all {
+		path := l.newPath()
 		l.t.Log(s)
 		first := l.hold(s.command, path)
 		first.expect("held")
@@ -104,12 +117,59 @@ func (l *library) readsWith(command string) {
 	l.hold(command, "/app/readers").expect("held")
 }
 
-// withoutScheme checks that the holder, the list of locks and coord doctor all report a second holder.
-func (l *library) withoutScheme() {
-	holder := l.hold("lock --owner shell", "/locks/mixed")
+// refuses checks that a recipe that would ignore coord's holder fails, that the log names its
+// scheme, and that the recipe gets the lock once it is free.
+func (l *library) refuses(scheme string, all []sharing) {
+	for _, s := range all {
+		path := l.newPath()
+		l.t.Log(s)
+		holder := l.hold(s.command, path)
+		holder.expect("held")
+		l.send("take", s.recipe, path).expect("refused")
+
+		holder.send()
+		l.awaitNodes(path, 0)
+		l.send("take", s.recipe, path).expect("held")
+		l.send("release").expect("released")
+	}
+
+	// The log names a session only once in 10 s.
+	servers.Until(l.t, "the log names the scheme "+scheme, func() bool {
+		return strings.Contains(l.member.Log(), "--scheme "+scheme)
+	})
+}
+
+// waitsForCurator checks that kazoo may wait for the nodes of another scheme that coord was given.
+func (l *library) waitsForCurator() {
+	for _, scheme := range []string{"curator-mutex", "curator-rw"} {
+		path := l.newPath()
+		l.hold("lock --scheme "+scheme, path).expect("held")
+		l.send("try", "patterns", path).expect("busy")
+	}
+}
+
+// testGoLockWaits: go-zookeeper's lock has the mark of Curator's mutex, but doesn't ignore coord.
+func testGoLockWaits(t *testing.T) {
+	m := servers.Coord(t, servers.Options{}).Members[0]
+	l := &library{process: &process{t: t}, member: m, zk: connect(t, m.Addr, nil)}
+	holder := l.hold("lock", "/app/go")
 	holder.expect("held")
+
+	locked := make(chan error, 1)
+	go func() { locked <- zk.NewLock(l.zk, "/app/go", zk.WorldACL(zk.PermAll)).Lock() }()
+	l.awaitNodes("/app/go", 2)
+	if len(locked) > 0 {
+		t.Fatalf("Lock() = %v while coord holds the lock, want it to wait", <-locked)
+	}
+
+	holder.send()
+	must(t, receive(t, locked))
+}
+
+// withWrongScheme checks that the list of locks and coord doctor report a second holder.
+func (l *library) withWrongScheme() {
+	l.hold("lock --owner shell --scheme curator-mutex", "/locks/mixed").expect("held")
 	l.send("take", "mutex", "/locks/mixed").expect("held")
-	servers.Until(l.t, "the holder reports it", func() bool { return strings.Contains(holder.messages(), "scheme=kazoo") })
 	for line, want := range map[string]string{"locks ls": "shell, python", "doctor": "[lock-schemes] the clients of the lock /locks/mixed"} {
 		if out, _ := command(l.t.Context(), l.coord(line)...).CombinedOutput(); !strings.Contains(string(out), want) {
 			l.t.Errorf("coord %s doesn't say %q:\n%s", line, want, out)

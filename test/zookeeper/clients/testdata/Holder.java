@@ -5,6 +5,7 @@ import java.util.concurrent.CountDownLatch;
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.recipes.leader.*;
 import org.apache.curator.framework.recipes.locks.*;
+import org.apache.zookeeper.KeeperException;
 
 /** Takes and releases Curator's locks for locks_test.go, which describes the commands. The argument is the connect string. */
 public class Holder extends Checks {
@@ -21,8 +22,12 @@ public class Holder extends Checks {
                 System.out.println("released");
                 continue;
             }
-            release = take(in.next(), in.next(), verb.equals("try") ? 300 : 3_600_000);
-            System.out.println(release == null ? "busy" : "held");
+            try {
+                release = take(in.next(), in.next(), verb.equals("try") ? 300 : 3_600_000);
+                System.out.println(release == null ? "busy" : "held");
+            } catch (KeeperException.BadArgumentsException e) {
+                System.out.println("refused");
+            }
         }
         Runtime.getRuntime().halt(0);
     }

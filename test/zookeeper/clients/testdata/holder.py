@@ -3,6 +3,7 @@ import functools
 import sys
 
 from kazoo.client import KazooClient
+from kazoo.exceptions import BadArgumentsError
 
 client = KazooClient(sys.argv[1], timeout=40)
 client.start(timeout=180)
@@ -12,6 +13,8 @@ client.start(timeout=180)
 def lock_of(recipe, path):
     if recipe == "election":
         return client.Election(path).lock
+    if recipe == "patterns":
+        return client.Lock(path, extra_lock_patterns=["-lock-", "__WRIT__", "__READ__"])
     return {"mutex": client.Lock, "writer": client.WriteLock, "reader": client.ReadLock}[recipe](path, "python")
 
 
@@ -22,4 +25,7 @@ for line in sys.stdin:
         print("released", flush=True)
     else:
         lock = lock_of(*args)
-        print("held" if lock.acquire(blocking=verb == "take") else "busy", flush=True)
+        try:
+            print("held" if lock.acquire(blocking=verb == "take") else "busy", flush=True)
+        except BadArgumentsError:
+            print("refused", flush=True)
