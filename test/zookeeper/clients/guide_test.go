@@ -14,7 +14,8 @@ import (
 	"github.com/coord-kv/coord/test/zookeeper/servers"
 )
 
-// TestJavaGuide runs the blocks of docs/java.md, on an open cluster and as a team with TLS.
+// TestJavaGuide runs the blocks of docs/java.md, on an open cluster, as a team with TLS, and
+// through an outage.
 func TestJavaGuide(t *testing.T) {
 	if *on != "coord" {
 		t.Skip("ZooKeeper has none of coord's commands")
@@ -25,7 +26,9 @@ func TestJavaGuide(t *testing.T) {
 	compiler := []string{"com.sun.tools.javac.Main", "-proc:none", "-d", classes}
 	run(t, slices.Concat(java(classes), compiler, []string{source, "testdata/guide/Guide.java"})...)
 
-	tests := map[string]func(*testing.T){}
+	tests := map[string]func(*testing.T){
+		"outage": func(t *testing.T) { (&guide{t: t, classes: classes}).outage() },
+	}
 	for name, cluster := range map[string]func(*guide){"open": (*guide).open, "team": (*guide).team} {
 		tests[name] = func(t *testing.T) {
 			g := &guide{t: t, classes: classes}
@@ -184,11 +187,14 @@ func (g *guide) lock(a, b *process) {
 	a.send("return").expect("returned")
 
 	// Curator doesn't wait for these holders, so the work must not begin.
-	for i, flag := range []string{"--limit 2", "--scheme kazoo"} {
+	for i, x := range []struct{ flag, want string }{
+		{"--limit 2", "BadArgumentsException"},
+		{"--scheme kazoo", "IllegalStateException"},
+	} {
 		name := fmt.Sprint("shop-other-", i)
-		other := spawn(g.t, g.shell("exec coord lock "+name+" "+flag+" -- sh -c 'echo held; read line'")...)
+		other := spawn(g.t, g.shell("exec coord lock "+name+" "+x.flag+" -- sh -c 'echo held; read line'")...)
 		other.expect("held")
-		a.send("lock", "/locks/"+name).expect("IllegalStateException")
+		a.send("lock", "/locks/"+name).expect(x.want)
 		other.send()
 	}
 }
@@ -216,6 +222,25 @@ func (g *guide) election(a, b *process) {
 	a.send("interrupt").expect("interrupted")
 	a.expect("InterruptedException")
 	g.awaitNodes(path, 0)
+}
+
+// outage lasts until Curator gives up the session of a waiting candidate. The member comes back with
+// that session and its node, which will expire unnoticed, so the candidate must not lead with it.
+func (g *guide) outage() {
+	const path = "/locks/shop-leader"
+	const printToken = " -- sh -c 'echo $COORD_FENCING_TOKEN; read line'"
+	g.open()
+	g.token(spawn(g.t, g.shell("exec coord lock shop-leader --ttl 10m"+printToken)...), 0)
+
+	candidate := g.jvm().send("watch").send("lead", path)
+	g.awaitNodes(path, 2)
+	aboveOldNode := g.token(spawn(g.t, g.shell("exec coord lock other --ttl 10m"+printToken)...), 0)
+
+	g.member.Kill()
+	candidate.expect("lost")
+	g.member.Start()
+	g.until("coord locks break shop-leader -y")
+	g.token(candidate, aboveOldNode)
 }
 
 func (g *guide) queue(service *process) {

@@ -3,12 +3,14 @@ import java.nio.file.Path;
 import java.util.Scanner;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
+import org.apache.curator.framework.state.ConnectionState;
 
 /**
  * Calls the classes of docs/java.md for guide_test.go. The argument is the connect string.
  *
  * The commands "lock PATH", "lead PATH" and "serve PORT" start a thread, and "interrupt" stops it.
- * Work prints its token, and then waits for "return" or "throw".
+ * Work prints its token, and then waits for "return" or "throw". After "watch", the end of a session
+ * prints "lost".
  */
 public class Guide {
     interface Action {
@@ -28,6 +30,9 @@ public class Guide {
                 case "lock" -> thread = start(() -> new FencedLock(client, words[1]).run(Guide::work));
                 case "lead" -> thread = start(() -> Election.lead(client, words[1], Guide::work));
                 case "serve" -> thread = start(() -> Jobs.serve(Integer.parseInt(words[1]), Guide::job));
+                case "watch" -> client.getConnectionStateListenable().addListener((c, state) -> {
+                    if (state == ConnectionState.LOST) System.out.println("lost");
+                });
                 case "interrupt" -> thread.interrupt();
                 default -> endings.add(words[0]);
             }
