@@ -249,17 +249,34 @@ func (f *fixture) term() string {
 	return e.Leader.Term
 }
 
-// TestDeniedHoldStays: after "lost" with the reason denied, the lock stays while its holder stops.
+// TestDeniedHoldStays: after "lost" with the reason denied, the term stays while its leader stops.
 func TestDeniedHoldStays(t *testing.T) {
+	f := newClosed(t)
+	f.administer(&op.SetLevel{Level: stateversion.Newest}, &op.SetRule{Path: "/elections", ACL: only("shop")})
+	h := f.follow(t, "/v1/elections/x?hold&candidate=a&ttl=10m\n"+as("shop"))
+	h.begins("elected")
+
+	f.administer(&op.SetRule{Path: "/elections", ACL: only("eve")})
+	h.want("lost denied")
+	h.want("EOF")
+	if r := f.send("GET", "/v1/elections/x", "", as("eve")); r.code() != "" || !strings.Contains(string(r.body), `"leader":{`) {
+		t.Errorf("another client got %s, want the same leader", r.body)
+	}
+}
+
+// TestHolderWithoutRightsNoticesLoss: the holder of a lock watches only for the deletion of its
+// node, which needs no permission.
+func TestHolderWithoutRightsNoticesLoss(t *testing.T) {
 	f := newClosed(t)
 	f.administer(&op.SetLevel{Level: stateversion.Newest}, &op.SetRule{Path: "/locks", ACL: only("shop")})
 	h := f.follow(t, "/v1/locks/x?hold&owner=a&ttl=10m\n"+as("shop"))
 	h.acquires()
 
 	f.administer(&op.SetRule{Path: "/locks", ACL: only("eve")})
-	h.want("lost denied")
-	h.want("EOF")
 	if r := f.send("POST", "/v1/locks/x", "", as("eve")); r.code() != "lock_held" {
 		t.Errorf("another client got %s, want lock_held", r.body)
 	}
+
+	f.administer(&op.Delete{Path: "/locks/x", If: op.Always, Recursive: true})
+	h.want("lost denied")
 }

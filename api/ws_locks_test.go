@@ -29,6 +29,7 @@ type said struct {
 	Error    *struct{ Code, Detail string }
 	Progress *struct{ Position int }
 	Lock     *struct{ Name, Token, Lost string }
+	Election *struct{ Lost string }
 	Goaway   *struct{ Reason string }
 }
 
@@ -315,16 +316,16 @@ func escapeAll(s string) string {
 	return b.String()
 }
 
-// TestWebSocketHolderDenied: a holder that may no longer watch its lock is told that it has lost it.
+// TestWebSocketHolderDenied: a leader that may no longer watch its election is told to stop.
 func TestWebSocketHolderDenied(t *testing.T) {
 	f := newClosed(t)
-	f.administer(&op.SetRule{Path: "/locks", ACL: only("shop")}, &op.SetRule{Path: "/history", ACL: only("shop")})
+	f.administer(&op.SetRule{Path: "/elections", ACL: only("shop")}, &op.SetRule{Path: "/history", ACL: only("shop")})
 	c, _ := f.dialJSON(`{"id":1,"op":"hello","session":{"ttl":"5m"},"credentials":"` + tokenOf("shop") + `"}`)
-	if s := c.ask(`{"id":2,"op":"lock","name":"x"}`); s.OK == nil {
-		t.Fatalf("lock: %+v; want the lock", s.Error)
+	if s := c.ask(`{"id":2,"op":"campaign","name":"x"}`); s.OK == nil {
+		t.Fatalf("campaign: %+v; want the leadership", s.Error)
 	}
-	f.administer(&op.SetRule{Path: "/locks", ACL: only("eve")})
-	if s := c.next(); s.Lock == nil || s.Lock.Lost != "denied" {
+	f.administer(&op.SetRule{Path: "/elections", ACL: only("eve")})
+	if s := c.next(); s.Election == nil || s.Election.Lost != "denied" {
 		t.Errorf("after the change of the rule: %+v; want lost: denied", s)
 	}
 }

@@ -53,7 +53,7 @@ for that much longer, so that work already started can finish. The delay doesn't
 --owner, which gets the lock at once, ahead of all waiters. Give each machine its own --owner, which must be the same
 after a restart.
 
-A lock that programs with Curator or kazoo use too needs their --scheme. Without it, both can hold the lock at once.
+A lock that programs with Curator or kazoo use too needs their --scheme.
 ` + fmt.Sprintf(command.WrapperCodes, "the lock"),
 		Example: `  coord lock nightly --ttl 1m -- ./backup.sh --all
   coord lock nightly --ttl 1m --try --at-least 55s -E 0 -- ./backup.sh
