@@ -302,7 +302,7 @@ func checkProblem(t testing.TB, doc *openapi3.T, resp *http.Response, body []byt
 // commonHeaders are headers that are the same in every response. TestEveryAnswer checks them.
 var commonHeaders = []string{
 	"Date", "Content-Length", "Coord-Served-By", "Coord-Leader", "Cache-Control", "X-Content-Type-Options", "Connection",
-	"Coord-Max-State-Version",
+	"Coord-Max-State-Version", "Coord-Cluster",
 }
 
 var masks = []struct {

@@ -60,6 +60,7 @@ func TestEveryAnswer(t *testing.T) {
 		r := f.send("GET", target, "")
 		for name, want := range map[string]string{
 			"Coord-Served-By": "n1", "Coord-Leader": "n1", "X-Content-Type-Options": "nosniff", "Cache-Control": "no-cache",
+			"Coord-Cluster": "c-00000000", // only the beginning of the ID
 		} {
 			if got := r.Header.Get(name); got != want {
 				t.Errorf("GET %s: %s is %q, not %q", target, name, got, want)

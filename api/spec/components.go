@@ -18,7 +18,7 @@ Some proxies decode a URL, which turns the lock /a into the lock a, or why? into
 path, from /v1 on, in the header X-Coord-Path: the member then restores it, or refuses a request that has lost a part of the name.
 
 Unknown parameters and fields are refused. Each response has the header Coord-Max-State-Version: the highest state version that
-the member supports.`
+the member supports. Once the member has a cluster, Coord-Cluster has the beginning of that cluster's ID.`
 
 var securitySchemes = object{"token": object{
 	"type": "http", "scheme": "bearer", "description": "A token of an account proves the identity `user:ACCOUNT`.",
