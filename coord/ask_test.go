@@ -91,6 +91,7 @@ func newClient(t *testing.T, endpoints ...string) *Client {
 		t.Fatal(err)
 	}
 	c.cfg.finder.names = nil // the names of these tests must not reach DNS
+	c.cfg.comparison = nil   // its requests would use up the scripted responses
 	t.Cleanup(func() { c.Close() })
 	return c
 }

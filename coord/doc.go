@@ -88,3 +88,4 @@ package coord
 //	failover, probe, pool, outcome               their failover, and whether a write took effect
 //
 //	endpointset, names, route, release           for both: addresses, DNS, proxies, old members
+//	clusters                                     for both: a list with endpoints of two clusters

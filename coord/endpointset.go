@@ -35,6 +35,10 @@ type endpointSet struct {
 	learned []endpoint.Endpoint
 	failed  map[string]time.Time // when addresses have failed
 
+	// From the comparison of clusters.
+	dropped []endpoint.Endpoint // they belong to another cluster, and are never used
+	unheard []endpoint.Endpoint // their cluster is unknown, so they come last
+
 	// For requests of Ask.
 	first  int  // index of the configured endpoint to begin with
 	proven bool // it has answered
@@ -47,11 +51,35 @@ type endpointSet struct {
 // restarted would get no new connections.
 const avoidTime = time.Minute
 
-// ranked returns the configured endpoints, beginning with the one that answered last.
+// restrict records the result of the comparison of clusters.
+func (f *endpointSet) restrict(dropped, unheard []endpoint.Endpoint) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.dropped, f.unheard = dropped, unheard
+	heard := func(e endpoint.Endpoint) bool { return !slices.Contains(dropped, e) && !slices.Contains(unheard, e) }
+	if i := slices.IndexFunc(f.configured, heard); i >= 0 {
+		f.first, f.proven = i, true
+	}
+}
+
+func (f *endpointSet) isDropped(t target) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Contains(f.dropped, t.Endpoint)
+}
+
+// unheardLast compares two endpoints for sorting. The caller holds f.mu.
+func (f *endpointSet) unheardLast(a, b endpoint.Endpoint) int {
+	return min(slices.Index(f.unheard, a), 0) - min(slices.Index(f.unheard, b), 0)
+}
+
+// ranked returns the configured endpoints in use, beginning with the one that answered last.
 func (f *endpointSet) ranked() []endpoint.Endpoint {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.Concat(f.configured[f.first:], f.configured[:f.first])
+	list := slices.Concat(f.configured[f.first:], f.configured[:f.first])
+	slices.SortStableFunc(list[1:], f.unheardLast)
+	return slices.DeleteFunc(list, func(e endpoint.Endpoint) bool { return slices.Contains(f.dropped, e) })
 }
 
 // unsure reports whether a request might go to a silent member, although there is a choice.
@@ -88,6 +116,9 @@ func (f *endpointSet) timedOut(e endpoint.Endpoint) {
 		return
 	}
 	f.first = (f.first + 1) % len(f.configured)
+	for slices.Contains(f.dropped, f.configured[f.first]) {
+		f.first = (f.first + 1) % len(f.configured)
+	}
 
 	// On a slow link, a probe before each request would make each one time out.
 	if time.Since(f.silentAt) > avoidTime {
@@ -143,6 +174,10 @@ func (f *endpointSet) learn(urls []string) {
 func (f *endpointSet) round(ctx context.Context, failed string) []target {
 	each, n := f.resolve(ctx, f.known()), len(f.configured)
 	all := append(f.shuffled(slices.Concat(each[:n]...)), f.shuffled(slices.Concat(each[n:]...))...)
+	all = slices.DeleteFunc(all, f.isDropped)
+	f.mu.Lock()
+	slices.SortStableFunc(all, func(a, b target) int { return f.unheardLast(a.Endpoint, b.Endpoint) })
+	f.mu.Unlock()
 	f.failedLast(all)
 	slices.SortStableFunc(all, func(a, b target) int { return last(a, failed) - last(b, failed) })
 	for _, t := range all {

@@ -44,6 +44,7 @@ type engine struct {
 	link     transport     // nil without a connection
 	joined   chan struct{} // closed at the first connection
 	demand   int           // number of callers that wait for joined
+	joinBy   time.Time     // deadline of the last such caller; may be zero
 	pinged   time.Time     // when the session's last keep-alive was sent
 	leaving  time.Time     // deadline for leaving a member that has sent Goaway; otherwise zero
 	failures int           // number of failures since the last response

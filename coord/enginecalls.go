@@ -11,6 +11,10 @@ import (
 
 // join waits for the first connection.
 func (e *engine) join(ctx context.Context) error {
+	e.mu.Lock()
+	e.joinBy, _ = ctx.Deadline()
+	e.mu.Unlock()
+
 	e.want(1)
 	defer e.want(-1)
 	select {

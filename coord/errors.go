@@ -81,6 +81,8 @@ func interrupt(path string, unknown bool, why, trouble error) error {
 	}
 	if lost := (*Error)(nil); errors.As(why, &lost) && (lost.Code == op.SessionExpired || lost.Code == op.ClusterChanged) {
 		e.Code = lost.Code
+	} else if lost != nil && lost.Code == op.MixedClusters {
+		e.Code, e.Detail = lost.Code, lost.Detail
 	}
 	if trouble != nil && trouble != why {
 		e.Detail += fmt.Sprintf(" (%v)", trouble)

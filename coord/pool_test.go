@@ -71,6 +71,7 @@ type site struct {
 
 func newSite(t *testing.T, endpoints string, http2 bool) *site {
 	s := &site{Client: must(New(WithEndpoints(strings.Fields(endpoints)...), WithProxy(nil)))(t)}
+	s.cfg.comparison = nil // it would find a frozen member before the request under test
 	var protocols http.Protocols
 	protocols.SetHTTP1(!http2)
 	protocols.SetUnencryptedHTTP2(http2)

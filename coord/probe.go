@@ -127,12 +127,7 @@ func (c *config) betterPool(ctx context.Context, silent *pool) *pool {
 // probe reports whether a request gets through. Any status below 500 counts, because a proxy may
 // forward only a part of the API.
 func (p *pool) probe(ctx context.Context, all *pools) bool {
-	req, err := http.NewRequestWithContext(context.WithValue(ctx, poolKey{}, p), http.MethodGet, p.at.URL()+livePath, nil)
-	if err != nil {
-		return false
-	}
-	req.Header.Set("User-Agent", clientName)
-	resp, err := p.client.Do(req)
+	resp, err := p.getLive(ctx)
 	if err != nil {
 		return false
 	}
@@ -141,4 +136,14 @@ func (p *pool) probe(ctx context.Context, all *pools) bool {
 	all.responded(p, resp)
 	_, err = io.Copy(io.Discard, io.LimitReader(resp.Body, maxMessage))
 	return err == nil && resp.StatusCode < 500
+}
+
+// getLive requests livePath, without a token or password.
+func (p *pool) getLive(ctx context.Context) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(context.WithValue(ctx, poolKey{}, p), http.MethodGet, p.at.URL()+livePath, nil)
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("User-Agent", clientName)
+	return p.client.Do(req)
 }

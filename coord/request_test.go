@@ -73,7 +73,9 @@ func TestWithTLS(t *testing.T) {
 func TestWithSingleAttempt(t *testing.T) {
 	busy := trouble(http.StatusServiceUnavailable, op.Overloaded, op.Refused)
 	a, b := newEndpoint(t, busy, good("{}")), newEndpoint(t, busy, good("{}"))
-	_, err := clientWith(t, WithEndpoints(a.URL, b.URL), WithSingleAttempt()).Do(t.Context(), readRoot)
+	c := clientWith(t, WithEndpoints(a.URL, b.URL), WithSingleAttempt())
+	c.cfg.comparison = nil // its requests would use up the scripted responses
+	_, err := c.Do(t.Context(), readRoot)
 	if !errors.Is(err, &Error{Code: op.Overloaded}) || len(a.requests()) != 1 || len(b.requests()) != 1 {
 		t.Errorf("%d and %d requests: %v", len(a.requests()), len(b.requests()), err)
 	}

@@ -28,6 +28,9 @@ var leavingBugs = []bug{
 	{"starved-process-redials", "a process with a low CPU limit loses its locks to its own redials", []edit{
 		{"coord/dials.go", `return time.Since(due) > maxLateness`, `return false`},
 	}, "coord:TestStarvedProcessDoesntRedial"},
+	{"outage-counts-as-comparison", "a client that starts in an outage uses two clusters", []edit{
+		{"coord/clusters.go", `len(ids) > 0 || o.reached`, `true`},
+	}, "coord:TestListThatIsDownAtTheStart"},
 	{"zk-stalls-add-up", "a short stall disconnects ZooKeeper's clients if there was one before", []edit{
 		{"internal/front/zk/server.go", `s.staleAt = 0`, ``},
 	}, "internal/front/zk:TestStaleMemberLetsClientsGo"},
