@@ -77,8 +77,8 @@ func playScenes(scenes []*addressScene, dns *nameServer) {
 	}
 }
 
-// awaitLookups waits until the clients know all addresses: Python and Node.js don't look up unused
-// names at once. A client that never does still meets the fault, so the table shows what it loses.
+// awaitLookups waits until the clients know all addresses. A client that never does still meets the
+// fault, so the table shows what it loses.
 func (s *addressScene) awaitLookups() {
 	end := time.Now().Add(slowest / 4)
 	for _, c := range s.cells {

@@ -50,11 +50,11 @@ export class Pool {
 
   /**
    * @param {import("./settings.js").Settings} settings
-   * @param {{ whole: string, secure: boolean, host: string, prefix: string }} endpoint
+   * @param {import("./settings.js").Settings["endpoints"][number]} endpoint
    */
-  constructor(settings, { whole, secure, host, prefix }) {
+  constructor(settings, { whole, secure, host, port, prefix }) {
+    this.probe = { host, port, path: `${prefix}/livez` };
     this.endpoint = whole;
-    this.prefix = prefix;
     this.alone = settings.endpoints.length === 1; // only a new connection can change the member
     this.addresses = new Addresses(host);
 
@@ -98,13 +98,25 @@ export class Pool {
   }
 
   /**
+   * Returns the cluster that the endpoint names, or undefined if only a proxy responds. It sends no
+   * token, because that may be another cluster's.
+   * @param {Scope} scope @param {number} ms @param {boolean} keep the connection, for a request
+   */
+  async askCluster(scope, ms, keep) {
+    const options = merged(this.probe, { headers: keep ? {} : { connection: "close" } });
+    const [response] = await this.exchange(scope, { options, connect: ms, silence: ms });
+    const { statusCode = 0, headers } = response;
+    return statusCode < 500 ? String(headers["coord-cluster"] ?? "") : undefined;
+  }
+
+  /**
    * Overlaps dials until one gets a response, or the first has failed. The next request reuses that
    * connection. A frozen member accepts connections, and so may a balancer in front of a dead one.
    * @param {Scope} scope @param {Exchange} exchange
    */
-  async #search(scope, { options: { host, port }, connect }) {
+  async #search(scope, { connect }) {
     const dials = new Scope(scope);
-    const options = { host, port, path: `${this.prefix}/livez` };
+    const options = this.probe;
     const probe = async () => {
       let sent = 0;
       const connected = () => (sent ||= now());

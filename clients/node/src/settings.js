@@ -66,7 +66,7 @@ export class Settings {
     this.authorization = token ? bearer(token, "the token") : this.#readToken();
 
     const scheme = options.tls || this.tlsFiles.some(Boolean) ? "https" : "http";
-    this.endpoints = texts.map((e) => endpoint(e, scheme));
+    this.endpoints = distinct(texts.map((e) => endpoint(e, scheme)));
     if (this.endpoints.some((e) => e.secure)) this.tls();
   }
 
@@ -224,4 +224,10 @@ function endpoint(text, usualScheme) {
   demand(valid, rule, text.replace(/.*@|\?.*/g, "..."));
 
   return { whole, secure: scheme.toLowerCase() === "https", host: name ?? ipv6, port, prefix };
+}
+
+/** A duplicate must not count for a majority. @param {ReturnType<typeof endpoint>[]} all */
+function distinct(all) {
+  const keys = all.map(({ secure, host, port, prefix }) => `${secure} ${host} ${port} ${prefix}`);
+  return all.filter((_, i) => keys.indexOf(keys[i]) === i);
 }

@@ -35,11 +35,22 @@ const usual = {
   "POST /v1/queues/a/receive": { ...grant, id: "1", ack: "/ack?token=7", release: "/release" },
 };
 
-/** `respond` gets "METHOD /path", and may return a body or SILENCE. */
-export function fake(respond = () => {}, options = {}) {
+/**
+ * `respond` gets "METHOD /path", and may return a body or SILENCE. `cluster` gets the options of a
+ * request for /livez, and returns an id, an HTTP status or SILENCE.
+ */
+export function fake(respond = () => {}, options = {}, cluster = () => "c-1") {
   const sent = [];
   time = 0;
   Pool.prototype.exchange = async (scope, { options: request, silence }) => {
+    if (request.path.endsWith("/livez")) {
+      const id = await cluster(request);
+      if (typeof id === "number") return [{ headers: {}, statusCode: id }];
+      if (id !== SILENCE) return [{ headers: { "coord-cluster": id }, statusCode: 200 }];
+      await scope.until(new Promise(() => {})); // virtual time would jump over an Alarm
+      throw unreachable("no response in time", true);
+    }
+
     const route = `${request.method} ${request.path.split("?")[0]}`;
     sent.push({ ...request, route, time });
     const body = (await respond(route, request, silence)) ?? usual[route] ?? { stat: {} };

@@ -28,6 +28,7 @@ RECENT = 1.0  # seconds; a connection that has responded since doesn't lead to t
 DOUBT = 60  # seconds for which a balancer may still offer a silent member
 DIAL_EVERY = 1.0  # seconds between the dials of a search
 REFUSALS = 8  # in a row, before we assume that no member can serve
+CLUSTER_HEADER = "coord-cluster"
 
 
 class Connection(NamedTuple):
@@ -69,6 +70,36 @@ class Pool:
             except OSError as error:
                 self._failure = OSError(str(error))  # without the traceback, which has the last one
                 raise
+
+    def ask_cluster(self, scope: Scope, timeout: float, keep: bool) -> str | None:
+        """Returns the cluster that the endpoint names, or None if no member responds.
+
+        It sends no token, because that may be another cluster's. With `keep`, the connection stays
+        for the next request.
+        """
+        try:
+            connection = self._connect(self.addresses.get(None), timeout)
+        except (OSError, ValueError):  # the call's own attempt reports it
+            return None
+
+        sock, reusable = connection.http.sock, False
+        try:
+            scope.sockets.add(sock)
+            if scope.cancelled.is_set():
+                return None
+            connection.http.request("GET", f"{self._endpoint.path}/livez")
+            response = connection.http.getresponse()
+            response.read()
+            reusable = keep and not response.will_close
+            return response.headers.get(CLUSTER_HEADER, "") if response.status < 500 else None
+        except (OSError, HTTPException):
+            return None
+        finally:
+            scope.sockets.discard(sock)
+            if reusable and not scope.cancelled.is_set():
+                self.put(connection)
+            else:
+                connection.http.close()
 
     def put(self, connection: Connection) -> None:
         if connection.probed:

@@ -7,6 +7,7 @@ from unittest import mock
 
 import coordkv
 from coordkv._errors import unreachable
+from coordkv._pool import Pool
 from coordkv._transport import Transport
 
 
@@ -23,6 +24,7 @@ class FakeCluster(unittest.TestCase):
 
         self.patch(mock.patch.dict(os.environ, clear=True))
         self.patch(mock.patch.object(Transport, "_exchange", self._exchange))
+        self.patch(mock.patch.object(Pool, "ask_cluster", return_value="c-1"))
         self.client = coordkv.Client("a,b,c", session_ttl=3600)
         self.addCleanup(self.client.close)
 
