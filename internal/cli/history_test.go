@@ -248,9 +248,22 @@ func TestClearConfiguration(t *testing.T) {
 		config history pay key => ^[^\n]*\n3 [^\n]*third[^\n]*\nexit`)
 }
 
+// hideCluster returns the URL of a proxy, behind which a cluster can stand for a member of another.
+func hideCluster(t *testing.T, member string) string {
+	target, _ := url.Parse(member)
+	forward := httputil.NewSingleHostReverseProxy(target)
+	forward.ModifyResponse = func(r *http.Response) error {
+		r.Header.Del("Coord-Cluster")
+		return nil
+	}
+	proxy := httptest.NewServer(forward)
+	t.Cleanup(proxy.Close)
+	return proxy.URL
+}
+
 // TestHistoryOfBestMember: of several endpoints, the command uses the one whose journal reaches back furthest.
 func TestHistoryOfBestMember(t *testing.T) {
-	long, short := startMember(t), startMember(t)
+	long, short := hideCluster(t, startMember(t)), startMember(t)
 	for _, e := range []string{long, short} {
 		execute(t.Context(), "", "set", "/a", "old", "-e", e)
 		execute(t.Context(), "", "set", "/a", "new", "-e", e)
