@@ -92,6 +92,7 @@ func (c *Client) Close() error {
 
 	c.e.close()
 	c.farewells.Wait()
+	c.cfg.comparison.close()
 	c.cfg.pools.close()
 
 	// A session that is kept for a function needs the members' addresses to reconnect.

@@ -21,9 +21,10 @@ func raiseToBusiest(ctx context.Context, a *command.Invocation, accounts ...spec
 
 	ctx, cancel := context.WithTimeout(ctx, stragglerTime)
 	defer cancel()
-	lists, errs := make([]*spec.Accounts, len(a.Endpoints)), make([]error, len(a.Endpoints))
+	endpoints := a.ClusterEndpoints()
+	lists, errs := make([]*spec.Accounts, len(endpoints)), make([]error, len(endpoints))
 	var wg sync.WaitGroup
-	for i, e := range a.Endpoints {
+	for i, e := range endpoints {
 		wg.Go(func() { lists[i], errs[i] = command.AskMember(ctx, a.Globals, e, spec.ListAccounts, &spec.None{}) })
 	}
 	wg.Wait()
@@ -32,7 +33,7 @@ func raiseToBusiest(ctx context.Context, a *command.Invocation, accounts ...spec
 	byName := func(x spec.Account, name string) int { return strings.Compare(x.Name, name) }
 	for i, l := range lists {
 		if errs[i] != nil {
-			whose += "; unknown at " + a.Endpoints[i]
+			whose += "; unknown at " + endpoints[i]
 			continue
 		}
 		for _, x := range accounts {

@@ -66,7 +66,7 @@ func (x *memberChange) request(ctx context.Context, a *command.Invocation, befor
 	defer cancel()
 	client := a.Client
 	if before.WaitingFor != "" { // otherwise the client would repeat the request after reconfig_in_progress
-		if client, err = coord.New(append(a.ClientOptions(), coord.WithEndpoints(a.Endpoints...), coord.WithSingleAttempt())...); err != nil {
+		if client, err = coord.New(append(a.ClientOptions(), coord.WithEndpoints(a.ClusterEndpoints()...), coord.WithSingleAttempt())...); err != nil {
 			return nil, err
 		}
 		defer client.Close()

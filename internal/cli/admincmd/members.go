@@ -90,14 +90,15 @@ func hasMajority(ms *spec.Members) bool {
 func askForMajority(ctx context.Context, a *command.Invocation) *spec.Members {
 	ctx, cancel := context.WithTimeout(ctx, quickProof)
 	defer cancel()
-	answers := make(chan *spec.Members, len(a.Endpoints))
-	for _, endpoint := range a.Endpoints {
+	endpoints := a.ClusterEndpoints()
+	answers := make(chan *spec.Members, len(endpoints))
+	for _, endpoint := range endpoints {
 		go func() {
 			ms, _ := command.AskMember(ctx, a.Globals, endpoint, spec.ShowMembers, &spec.None{}) // the first response stands then
 			answers <- ms
 		}()
 	}
-	for range a.Endpoints {
+	for range endpoints {
 		if ms := <-answers; ms != nil && hasMajority(ms) {
 			return ms
 		}

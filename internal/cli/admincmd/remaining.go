@@ -38,7 +38,7 @@ func noteRemaining(ctx context.Context, a *command.Invocation, account string) {
 
 func sessionsOf(ctx context.Context, a *command.Invocation, account string) (all []spec.Session, _ error) {
 	// The caller may have removed its own account. a.Client would then wait for a new token.
-	client, err := coord.New(append(a.ClientOptions(), coord.WithEndpoints(a.Endpoints...))...)
+	client, err := coord.New(append(a.ClientOptions(), coord.WithEndpoints(a.ClusterEndpoints()...))...)
 	if err != nil {
 		return nil, err
 	}

@@ -130,7 +130,7 @@ const maxSocketPath = 103
 
 // sharedEndpoints returns the endpoints in a form that is also right in another directory.
 func (g *Globals) sharedEndpoints() string {
-	list := slices.Clone(g.Endpoints)
+	list := g.ClusterEndpoints()
 	for i, text := range list {
 		if path, ok := strings.CutPrefix(text, "unix:"); ok && len(absolute(path)) <= maxSocketPath {
 			list[i] = "unix:" + absolute(path)

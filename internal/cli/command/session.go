@@ -21,7 +21,8 @@ func (a *Invocation) InSessions(ctx context.Context, name string, ttl time.Durat
 	LeaveAtHangup(false)
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	late := time.AfterFunc(time.Second, func() {
+	// Not after a second, which the client may wait for a silent endpoint.
+	late := time.AfterFunc(1500*time.Millisecond, func() {
 		a.Note("%s; trying for %s (%s)", a.refusalOr("no member has opened a session yet"), a.Timeout, a.timeoutSetting())
 	})
 	defer late.Stop()
