@@ -550,6 +550,109 @@ var Backoff = class {
   }
 };
 
+// src/clusters.js
+var SURVEY_TIME = 1e3;
+var MAJORITY_TIME = 100;
+var HINT = "Give the client, or COORD_ENDPOINTS, only members of one cluster.";
+var majority = /* @__PURE__ */ __name((ids) => ids.find((id) => id !== void 0 && 2 * ids.filter((it) => it === id).length > ids.length), "majority");
+var Members = class {
+  static {
+    __name(this, "Members");
+  }
+  #turn = 0;
+  #pools;
+  #root;
+  #warn;
+  /** @type {Promise<void> | undefined} */
+  #survey;
+  #final = false;
+  #compared;
+  #mixed = "";
+  /**
+   * @param {import("./pool.js").Pool[]} pools @param {Scope} root
+   * @param {(message: string) => void} warn
+   */
+  constructor(pools, root, warn2) {
+    this.order = pools.map((_, member) => member);
+    this.#pools = pools;
+    this.#root = root;
+    this.#warn = warn2;
+    this.#compared = pools.length === 1;
+  }
+  get current() {
+    return this.order[this.#turn];
+  }
+  get usable() {
+    return this.#compared && !this.#mixed;
+  }
+  /** @param {number} member */
+  leave(member) {
+    if (this.current === member) this.#turn = (this.#turn + 1) % this.order.length;
+  }
+  /**
+   * Throws if the endpoints belong to different clusters. If none has responded, the list isn't
+   * usable yet. The caller must then wait for a member with a request that has no effect, and call
+   * this again with `reached`. That survey is final.
+   * @param {Scope} scope @param {number} left the milliseconds that the call has
+   */
+  async compare(scope, left, reached = false) {
+    scope.check();
+    if (!this.#survey || reached && !this.#final && !this.#compared) {
+      this.#final = reached;
+      const limit = Math.min(SURVEY_TIME, Math.max(left / 2, MAJORITY_TIME));
+      this.#survey = this.#ask(limit).then((ids) => this.#apply(ids));
+    }
+    await scope.until(this.#survey);
+    scope.check();
+    if (this.#mixed) throw new CoordError("mixed_clusters", this.#mixed, HINT);
+    if (!this.#compared) this.#root.check();
+  }
+  /** Asks all endpoints. This outlives the call that has started it. @param {number} limit */
+  async #ask(limit) {
+    const scope = new Scope(this.#root);
+    const alarm = new Alarm(() => scope.cancel());
+    let end = now() + limit;
+    alarm.set(limit);
+    const ids = this.#pools.map(() => void 0);
+    const asked = this.#pools.map(async (pool, member) => {
+      const probe = pool.askCluster(scope, 2 * SURVEY_TIME, member === 0);
+      ids[member] = await probe.catch((error) => void ours(error));
+      if (majority(ids) === void 0 || now() + MAJORITY_TIME >= end) return;
+      end = now() + MAJORITY_TIME;
+      alarm.set(MAJORITY_TIME);
+    });
+    try {
+      await Promise.all(asked);
+    } finally {
+      alarm.stop();
+      scope.close();
+    }
+    return ids;
+  }
+  /** @param {Ids} ids */
+  #apply(ids) {
+    const heard = this.order.filter((member) => ids[member] !== void 0);
+    this.#compared = !this.#root.cancelled && (heard.length > 0 || this.#final);
+    if (!this.#compared || !heard.length) return;
+    const urls = this.#pools.map((pool) => pool.endpoint);
+    const named = heard.filter((member) => ids[member]);
+    const agreed = majority(ids);
+    const others = named.filter((member) => ids[member] !== (agreed || ids[named[0]]));
+    if (others.length && !agreed) {
+      const [one, other] = [named[0], others[0]].map((it) => `${urls[it]} to ${ids[it]}`);
+      this.#mixed = `the endpoints belong to different clusters: ${one}, and ${other}`;
+      return;
+    }
+    const silent = this.order.filter((member) => !heard.includes(member));
+    this.order = [...heard.filter((member) => !others.includes(member)), ...silent];
+    this.#turn = 0;
+    if (others.length) {
+      const what = "ignoring endpoints of another cluster than most of the list; remove them";
+      this.#warn(`${what}: ${others.map((member) => urls[member]).join(" ")}`);
+    }
+  }
+};
+
 // src/hints.js
 var import_node_querystring = require("node:querystring");
 var SLASH = 'Use a name without a slash, such as "billing-eu" instead of "billing/eu".';
@@ -744,11 +847,11 @@ var Pool = class {
   #respondedAt = /* @__PURE__ */ new WeakMap();
   /**
    * @param {import("./settings.js").Settings} settings
-   * @param {{ whole: string, secure: boolean, host: string, prefix: string }} endpoint
+   * @param {import("./settings.js").Settings["endpoints"][number]} endpoint
    */
-  constructor(settings, { whole, secure, host, prefix }) {
+  constructor(settings, { whole, secure, host, port, prefix }) {
+    this.probe = { host, port, path: `${prefix}/livez` };
     this.endpoint = whole;
-    this.prefix = prefix;
     this.alone = settings.endpoints.length === 1;
     this.addresses = new Addresses(host);
     const { lookup } = this.addresses;
@@ -784,13 +887,24 @@ var Pool = class {
     });
   }
   /**
+   * Returns the cluster that the endpoint names, or undefined if only a proxy responds. It sends no
+   * token, because that may be another cluster's.
+   * @param {Scope} scope @param {number} ms @param {boolean} keep the connection, for a request
+   */
+  async askCluster(scope, ms, keep) {
+    const options = merged(this.probe, { headers: keep ? {} : { connection: "close" } });
+    const [response] = await this.exchange(scope, { options, connect: ms, silence: ms });
+    const { statusCode = 0, headers } = response;
+    return statusCode < 500 ? String(headers["coord-cluster"] ?? "") : void 0;
+  }
+  /**
    * Overlaps dials until one gets a response, or the first has failed. The next request reuses that
    * connection. A frozen member accepts connections, and so may a balancer in front of a dead one.
    * @param {Scope} scope @param {Exchange} exchange
    */
-  async #search(scope, { options: { host, port }, connect }) {
+  async #search(scope, { connect }) {
     const dials = new Scope(scope);
-    const options = { host, port, path: `${this.prefix}/livez` };
+    const options = this.probe;
     const probe = /* @__PURE__ */ __name(async () => {
       let sent = 0;
       const connected = /* @__PURE__ */ __name(() => sent ||= now(), "connected");
@@ -961,24 +1075,27 @@ var FINAL_PAGES = [400, 401, 403, 413, 414, 431];
 var CUT_OFF = ["no_leader", "no_quorum", "starting", "draining"];
 var WRONG_SECRET = "the secret of session ";
 var REFRESH_EVERY = 6e4;
-var FIRST_REFRESH = 500;
 var Transport = class {
   static {
     __name(this, "Transport");
   }
   root = new Scope();
-  member = 0;
-  // index of the endpoint in use
   leftLease = false;
   // some lease couldn't be closed, and may still count for a limit
   reached = false;
   // some member has responded, so the settings are right
   #pools;
+  #members;
   #refreshAt = 0;
   /** @param {import("./settings.js").Settings} settings */
   constructor(settings) {
     this.settings = settings;
     this.#pools = settings.endpoints.map((endpoint2) => new Pool(settings, endpoint2));
+    this.#members = new Members(this.#pools, this.root, settings.warn);
+  }
+  /** The index of the endpoint in use. */
+  get member() {
+    return this.#members.current;
   }
   /** Tries the members in turn until `end`. @param {Scope} scope @param {Request} request */
   async call(scope, request, end = now() + this.settings.timeout) {
@@ -986,21 +1103,27 @@ var Transport = class {
     let [inDoubt, patience] = [false, PATIENCE];
     const lastRound = [];
     let error;
+    const members = this.#members;
+    if (!members.usable) await members.compare(scope, end - now());
     for (let attempts = 1; ; attempts++) {
       const sent = now();
-      const left = Math.max(end - sent, 100);
       try {
+        if (!members.usable) {
+          await this.#reachMember(scope, Math.min(patience, Math.max(end - sent, 100)));
+          await members.compare(scope, end - now(), true);
+        }
+        const left = Math.max(end - now(), 100);
         return await this.send(scope, request, repeatable ? Math.min(patience, left) : left);
       } catch (failure) {
         error = ours(failure);
       }
       lastRound.unshift(error);
-      lastRound.splice(this.#pools.length);
+      lastRound.splice(members.order.length);
       if (request.optional && atLimit(error)) break;
       if (attempts === 1) end += Math.min(request.wait ?? 0, now() - sent);
       if (now() - sent > 0.9 * patience) patience *= 1.5;
       inDoubt ||= problems.get(error)?.outcome === "unknown";
-      const rounds = attempts / this.settings.endpoints.length;
+      const rounds = attempts / members.order.length;
       const pause = rounds % 1 ? 0 : Math.min(50 * rounds, 500) * (1 + Math.random());
       const needed = pause + (atLimit(error) ? now() - sent + 100 : 0);
       if (!temporary.has(error) || now() + needed >= end || inDoubt && !repeatable) break;
@@ -1019,6 +1142,19 @@ var Transport = class {
     throw refusal && unsent && temporary.has(error) ? refusal : error;
   }
   /**
+   * Makes one attempt that has no effect. It avoids /livez, which a proxy may drop.
+   * @param {Scope} scope @param {number} patience
+   */
+  async #reachMember(scope, patience) {
+    try {
+      await this.send(scope, { method: "GET", target: "/v1/whoami" }, patience);
+    } catch (failure) {
+      const error = ours(failure);
+      problems.set(error, merged(problems.get(error), { outcome: "refused" }));
+      if (temporary.has(error)) throw error;
+    }
+  }
+  /**
    * Makes one attempt. After a temporary failure, the next member is used.
    * @param {Scope} scope @param {Request} request @param {number} patience @returns {Promise<any>}
    */
@@ -1026,7 +1162,7 @@ var Transport = class {
     scope.check();
     const { authorization, endpoints } = this.settings;
     const [pool, sent] = [this.#pools[member], now()];
-    this.#refreshAt ||= sent + (pool.alone ? REFRESH_EVERY : FIRST_REFRESH);
+    this.#refreshAt ||= sent + REFRESH_EVERY;
     if (sent >= this.#refreshAt) this.#refreshNames();
     let response, body, socket;
     try {
@@ -1051,9 +1187,7 @@ var Transport = class {
         if (this.settings.awaitsToken(request.renews)) temporary.add(error);
       }
       if (request.renews && !fromMember(error)) temporary.add(error);
-      if (temporary.has(error) && this.member === member && !scope.cancelled) {
-        this.member = (member + 1) % endpoints.length;
-      }
+      if (temporary.has(error) && !scope.cancelled) this.#members.leave(member);
       throw error;
     }
   }
@@ -1973,7 +2107,7 @@ var Settings = class {
     }
     this.authorization = token ? bearer(token, "the token") : this.#readToken();
     const scheme = options.tls || this.tlsFiles.some(Boolean) ? "https" : "http";
-    this.endpoints = texts.map((e) => endpoint(e, scheme));
+    this.endpoints = distinct(texts.map((e) => endpoint(e, scheme)));
     if (this.endpoints.some((e) => e.secure)) this.tls();
   }
   reloadToken() {
@@ -2105,6 +2239,11 @@ function endpoint(text, usualScheme) {
   return { whole, secure: scheme.toLowerCase() === "https", host: name ?? ipv6, port, prefix };
 }
 __name(endpoint, "endpoint");
+function distinct(all) {
+  const keys = all.map(({ secure, host, port, prefix }) => `${secure} ${host} ${port} ${prefix}`);
+  return all.filter((_, i) => keys.indexOf(keys[i]) === i);
+}
+__name(distinct, "distinct");
 
 // src/spares.js
 var SOON = 250;
