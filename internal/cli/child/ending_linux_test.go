@@ -1,8 +1,11 @@
 package child_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -128,4 +131,52 @@ echo $PPID; echo $$; while :; do sleep 0.01; done`)
 		p.Signal(syscall.SIGUSR1)
 		p.Wait()
 	}
+}
+
+// systemd doesn't signal a program that has left the service's control group, as a login does.
+func TestServiceStopOutsideControlGroup(t *testing.T) {
+	other := newControlGroup(t)
+	p := run(t, child.Command{Grace: patient}, `trap 'echo term' TERM; trap 'echo mark' WINCH; trap 'exit 0' USR1
+echo $PPID; echo $$; while :; do sleep 0.01; done`)
+	supervisor, program := p.pid(), p.pid()
+	if err := os.WriteFile(filepath.Join(other, "cgroup.procs"), fmt.Append(nil, program), 0); err != nil {
+		t.Fatal(err)
+	}
+
+	// The supervisor's main thread has started the program and the witness.
+	children, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", supervisor))
+	if err != nil {
+		t.Fatal(err)
+	}
+	syscall.Kill(supervisor, syscall.SIGTERM)
+	for word := range strings.FieldsSeq(string(children)) {
+		if pid, _ := strconv.Atoi(word); pid != program {
+			syscall.Kill(pid, syscall.SIGTERM)
+		}
+	}
+
+	p.Signal(syscall.SIGTERM)
+	p.Signal(syscall.SIGWINCH)
+	if said := p.line(); said != "term" {
+		t.Errorf("the program first says %q, want term", said)
+	}
+	p.Signal(syscall.SIGUSR1)
+	p.Wait()
+}
+
+// newControlGroup returns the directory of an empty group of version 2 below that of the test.
+func newControlGroup(t *testing.T) string {
+	list, _ := os.ReadFile("/proc/self/cgroup")
+	_, own, _ := strings.Cut(string(list), "0::")
+	for _, root := range []string{"/sys/fs/cgroup/unified", "/sys/fs/cgroup"} {
+		if _, err := os.Stat(filepath.Join(root, "cgroup.controllers")); err != nil {
+			continue
+		}
+		if dir, err := os.MkdirTemp(filepath.Join(root, strings.TrimSpace(own)), "coord-test-"); err == nil {
+			t.Cleanup(func() { os.Remove(dir) })
+			return dir
+		}
+	}
+	t.Skip("needs root, and control groups of version 2")
+	return ""
 }

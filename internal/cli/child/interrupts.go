@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -213,7 +214,25 @@ const serviceStopTime = 100 * time.Millisecond
 // serviceStops reports whether all processes have just got SIGTERM from outside. The witness alone
 // doesn't show that, because of a script's "kill 0". Nor does the supervisor, because of pkill.
 func (s *supervisor) serviceStops() bool {
-	return len(s.direct) > 0 && s.outsideTerm != 0 && clock()-s.outsideTerm < time.Second
+	return len(s.direct) > 0 && s.outsideTerm != 0 && clock()-s.outsideTerm < time.Second && !s.hasLeftService()
+}
+
+// hasLeftService reports whether a process has moved to another control group, as a login does.
+// The service manager doesn't signal it then.
+func (s *supervisor) hasLeftService() bool {
+	own := controlGroup(os.Getpid())
+	moved := s.members().running(func(p process) bool {
+		group := controlGroup(p.pid)
+		return group != own && (group != "" || p.otherUser) // otherwise it has just ended
+	})
+	return len(moved) > 0
+}
+
+// controlGroup returns the last line of a process's list, which has systemd's hierarchy, or "".
+func controlGroup(pid int) string {
+	text, _ := os.ReadFile(procPath(pid, "cgroup"))
+	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+	return lines[len(lines)-1]
 }
 
 // awaitServiceStop lets the SIGTERM of a whole service reach the witness, if the program has
