@@ -52,7 +52,13 @@ type notNow struct {
 	t  *once.Taken
 }
 
-func (e *notNow) Error() string { return "once: " + e.t.Error() }
+func (e *notNow) Error() string {
+	if e.t.Overdue {
+		return "once: " + e.t.Error() + "; if it hangs, coord once ls says how to stop it"
+	}
+	return "once: " + e.t.Error()
+}
+
 func (e *notNow) Unwrap() error { return e.is }
 
 // As lets the command read the run. A second wrapped error would break errors.Unwrap.

@@ -10,7 +10,7 @@ async function backUp(run) {
 
 const client = new Client();
 for (const signal of ["SIGTERM", "SIGINT"]) {
-  // Closing lets the next caller run the job at once.
+  // Closing stops the job, and then lets the next caller run it.
   process.once(signal, () => client.close().then(() => process.exit(1)));
 }
 

@@ -100,7 +100,7 @@ func noteProblems(a *command.Invocation, jobs []spec.Once) {
 
 	for _, job := range jobs {
 		if job.Run != nil && job.Run.Overdue {
-			noteBelow(a, "the run of %q is overdue; if it hangs, stop it with: %s", job.Once, stopRun(a, job.Once, job.Run.Token))
+			noteBelow(a, "the run of %q is overdue; if it hangs, stop it with: %s", job.Once, a.Advise(stopRun(job.Once, job.Run.Token)))
 		}
 	}
 }
@@ -123,9 +123,9 @@ func jobRow(a *command.Invocation, job *spec.Once) []string {
 	return row
 }
 
-// stopRun returns the command that stops this run of a job, and no later one. The token is the zxid
-// that has created the run's node, whose version stays 0.
-func stopRun(a *command.Invocation, name string, token op.Zxid) string {
+// stopRun returns the arguments of the command that stops this run of a job, and no later one. The
+// token is the zxid that has created the run's node, whose version stays 0.
+func stopRun(name string, token op.Zxid) string {
 	path := recipenode.OnceDir + "/" + name + "/" + recipenode.Run
-	return a.Advise(fmt.Sprintf("rm %s --if-match %d.0", command.Pasteable(path), token))
+	return fmt.Sprintf("rm %s --if-match %d.0", command.Pasteable(path), token)
 }

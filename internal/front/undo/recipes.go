@@ -365,6 +365,8 @@ func (w *walk) visitJob(e *past.Entry) error {
 		}
 	}
 	switch {
+	case e.Old != nil && e.Path == op.Join(w.in.node, once.DeadlineNode): // its run doesn't come back
+		return nil
 	case w.in.newer:
 		return w.forced(e)
 	case e.Old == nil:

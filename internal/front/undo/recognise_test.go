@@ -81,8 +81,8 @@ func TestJobWithOwnNode(t *testing.T) {
 	r.do(put("/once/j/notes", "x"))
 	r.remove("/once/j")
 
-	if report, err := r.bringBack("/once/j"); err != nil || report.Changes() != 5 {
-		t.Errorf("the undo returns %+v, %v; want 5 changes", report, err)
+	if report, err := r.bringBack("/once/j"); err != nil || report.Changes() != 4 {
+		t.Errorf("the undo returns %+v, %v; want 4 changes", report, err)
 	}
 	if r.runJob("again") == nil {
 		t.Error("after the undo, the job has run twice in its period")

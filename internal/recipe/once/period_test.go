@@ -60,6 +60,12 @@ func (l *timeline) end(failed bool) {
 	}
 }
 
+func (l *timeline) delete(node string) {
+	if _, err := l.conn.Do(l.Context(), &op.Delete{Path: "/once/job/" + node, If: op.Always}); err != nil {
+		l.Fatalf("deleting %s: %v", node, err)
+	}
+}
+
 // runs reports whether a start runs the job.
 func (l *timeline) runs(at, every time.Duration, fails bool) bool {
 	run, _ := l.begin(at, every)
@@ -157,28 +163,31 @@ func TestRepeatedRunStaysInItsPeriod(t *testing.T) {
 	for name, spoil := range map[string]func(l *timeline){
 		"a failed run": func(l *timeline) { l.runs(3*time.Hour, day, true) },
 		"an unfinished run": func(l *timeline) {
-			run, _ := l.begin(3*time.Hour, day)
-			if err := run.Abandon(l.Context()); err != nil {
-				l.Fatal(err)
-			}
+			l.begin(3*time.Hour, day)
+			l.delete(once.RunNode)
+		},
+		"an unfinished run whose period is deleted": func(l *timeline) {
+			l.begin(3*time.Hour, day)
+			l.delete(once.RunNode)
+			l.delete(once.PeriodNode)
 		},
 		"a deleted period": func(l *timeline) {
 			l.runs(3*time.Hour, day, false)
-			if _, err := l.conn.Do(l.Context(), &op.Delete{Path: "/once/job/period", If: op.Always}); err != nil {
-				l.Fatal(err)
-			}
+			l.delete(once.PeriodNode)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newTimeline(t, 1)
 			spoil(l)
 			var ran []int
-			for _, hour := range []int{15, 16, 20, 27, 28} {
-				if l.runs(time.Duration(hour)*time.Hour, day, false) {
-					ran = append(ran, hour)
+			for _, hour := range []int{20, 27, 28} {
+				for range 2 { // machines
+					if l.runs(time.Duration(hour)*time.Hour, day, false) {
+						ran = append(ran, hour)
+					}
 				}
 			}
-			if want := []int{15, 27}; !slices.Equal(ran, want) {
+			if want := []int{20, 27}; !slices.Equal(ran, want) {
 				t.Errorf("the job ran at the hours %v, want %v", ran, want)
 			}
 		})

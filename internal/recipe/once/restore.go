@@ -15,7 +15,7 @@ const (
 	PeriodNode = recipenode.Period
 	LastNode   = recipenode.Last
 
-	deadlineNode = "deadline"
+	DeadlineNode = "deadline"
 	clockNode    = "clock" // exists only within a transaction
 )
 
