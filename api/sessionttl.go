@@ -49,7 +49,7 @@ func (c *call) checkTTL(ttl time.Duration) error {
 	limits.SessionMax = ttl
 	raise := ""
 	if limits.Check() == nil {
-		raise = ", or raise the limit with `coord limits session_max=" + asked + "`"
+		raise = ", or have an administrator raise the limit with `coord limits session_max=" + asked + "`"
 	}
 	c.q.Faults.Add("ttl", "%s is above the limit session_max (%s); ask for %s or less and send keep-alives%s", asked, most, most, raise)
 	return c.q.Faults.Err()

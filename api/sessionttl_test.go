@@ -10,7 +10,7 @@ func TestTTLAboveSessionMaxIsRefused(t *testing.T) {
 	lease := f.leaseOf()
 	id := strings.TrimPrefix(lease[0], "Coord-Session: ")
 	const want = "ttl: 72h is above the limit session_max (24h); ask for 24h or less and send keep-alives, " +
-		"or raise the limit with `coord limits session_max=72h`"
+		"or have an administrator raise the limit with `coord limits session_max=72h`"
 	before := f.must("GET", "/v1/nodes/", "").Header.Get("Coord-Zxid")
 	for _, r := range []struct {
 		method, target, body string

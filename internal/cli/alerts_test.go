@@ -230,7 +230,7 @@ var alertDrills = []struct {
 		var item, run struct{ Token string }
 		d.send("POST", "/v1/queues/imports/items", "endless.csv")
 		d.check(json.Unmarshal(d.nodes[0].request("POST", "/v1/queues/imports/receive?ttl=24h", "").Body.Bytes(), &item))
-		d.check(json.Unmarshal(d.nodes[0].request("POST", "/v1/once/report?every=55m&ttl=24h&owner=web-2", "").Body.Bytes(), &run))
+		d.check(json.Unmarshal(d.nodes[0].request("POST", "/v1/once/report?every=1h&ttl=24h&owner=web-2", "").Body.Bytes(), &run))
 		d.runbooks = strings.NewReplacer("--token TOKEN", "--token "+item.Token, "TOKEN.0", run.Token+".0").Replace(d.runbooks)
 		d.pass(54, nil)
 		d.expectEmpty("ALERTS")

@@ -620,7 +620,7 @@ func TestMessagesArePlain(t *testing.T) {
 		}
 	}
 	for _, command := range []string{
-		"lock l --try -- true", "elect e --wait 10ms -- true", "once o -- true", "locks acquire l", "locks release l",
+		"lock l --try -- true", "elect e --wait 10ms -- true", "once o --every 1h -- true", "locks acquire l", "locks release l",
 		"lock l -v --wait 10ms -- true",
 	} {
 		r := execute(t.Context(), "", append([]string{"-e", service}, strings.Fields(command)...)...)

@@ -58,8 +58,8 @@ func TestReaderGone(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	for _, args := range [][]string{
-		{"lock", "a", "-v"}, {"elect", "a", "-v"}, {"once", "a", "-v"}, {"group", "join", "a", "-v"}, {"config", "run", "a", "-v"},
-		{"service", "register", "web", "--port", "80", "-v"},
+		{"lock", "a", "-v"}, {"elect", "a", "-v"}, {"once", "a", "--every", "1h", "-v"}, {"group", "join", "a", "-v"},
+		{"config", "run", "a", "-v"}, {"service", "register", "web", "--port", "80", "-v"},
 	} {
 		cmd := exec.Command(binary, append(args, "--", "sh", "-c", `sh -c 'kill -PIPE $$; exit 1'; [ $? = 141 ] && exit 7`)...)
 		cmd.Env = append(os.Environ(), "COORD_ENDPOINTS=http://"+c.members[0].http)

@@ -95,7 +95,8 @@ func expectSharedRecipes(t *testing.T, old string, members ...*process) {
 		here, there := members[i].http, members[1-i].http
 		name := fmt.Sprint("shared-", i)
 
-		expectOutput(t, 9, "", nil, first, "lock", name, "-e", here, "--", second, "lock", name, "-e", there, "--try", "-E", "9", "--", "true")
+		// Without its environment, the inner command stands for one on another machine.
+		expectOutput(t, 9, "is held by", nil, first, "lock", name, "-e", here, "--", "env", "-i", second, "lock", name, "-e", there, "--try", "-E", "9", "--", second)
 
 		job := func(program, member string, command ...string) []string {
 			return append([]string{program, "once", name, "--every", "23h", "-e", member, "--"}, command...)

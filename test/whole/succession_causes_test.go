@@ -97,7 +97,10 @@ var transferAll = each(func(h *worker) { h.administer("POST", h.thing.url+"/tran
 func undoAll(s *succession) {
 	s.administer("PUT", "/v1/nodes/shop/setting", "wrong")
 	s.administer("POST", "/v1/undo/shop?to="+s.beginning, "")
-	s.administer("POST", "/v1/undo/?to="+s.beginning, "")
+	answer, ok := s.spare.Request("POST", "/v1/undo/?to="+s.beginning, "")
+	if !ok && !strings.Contains(string(answer), "whose later changes would be lost") { // a refusal spares the grants too
+		s.must("undo everything", fmt.Errorf("%s", answer))
+	}
 }
 
 // congest gives each holder a slow link, and fills that in one direction. A request then takes

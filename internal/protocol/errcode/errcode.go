@@ -213,7 +213,7 @@ var table = map[op.Code]Info{
 	op.MixedDialect: {
 		Title: "The lock directory is in use by clients of another recipe", Status: 409, Exit: 4,
 		HTTP:    "Use another name, or the client library that has created the nodes in the directory.",
-		Command: "use another name, or the mode in which this lock is used",
+		Command: "use another name, or the mode and --scheme with which this lock is used",
 		Go:      "Use another name: clients of another recipe use this lock.",
 	},
 	op.Superseded: {
