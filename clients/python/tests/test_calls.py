@@ -131,6 +131,7 @@ class DeadlineTest(FakeCluster):
 
     def setUp(self):
         super().setUp()
+        self.client.get("/a")  # the comparison of clusters needs threads, and so the real clock
         self.now = 1000
         self.patch(mock.patch("time.monotonic", lambda: self.now))
         self.patch(mock.patch.object(threading.Event, "wait", self.pause))
