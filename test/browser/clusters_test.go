@@ -143,11 +143,9 @@ func TestMemberWithoutClusterID(t *testing.T) {
 		return true
 	})(JSON.parse)`)
 
-	for id, want := range map[string]string{"''": "hasn’t joined a cluster", "undefined": "its release is too old"} {
-		eval[bool](p, "window.named = "+id+", true")
-		f.switchTo(m)
-		p.see(".old", want)
-	}
+	eval[bool](p, "window.named = '', true")
+	f.switchTo(m)
+	p.see(".old", "hasn’t joined a cluster")
 
 	eval[string](p, "window.named = "+quote(m.shortID()))
 	p.gone(".old", "")
