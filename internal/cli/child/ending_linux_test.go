@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -110,7 +111,7 @@ func TestServiceStop(t *testing.T) {
 echo $PPID; echo $$; while :; do sleep 0.01; done`)
 		supervisor, program := p.pid(), p.pid()
 		if test.supervisor {
-			syscall.Kill(supervisor, syscall.SIGTERM)
+			deliverSIGTERM(t, supervisor)
 		}
 		if test.group {
 			syscall.Kill(-program, syscall.SIGTERM)
@@ -133,6 +134,19 @@ echo $PPID; echo $$; while :; do sleep 0.01; done`)
 	}
 }
 
+// deliverSIGTERM returns when the handler has run: kill wakes a thread, which only then sleeps
+// again. Process.Signal leaves no time for that, unlike a SIGTERM that the caller receives.
+func deliverSIGTERM(t *testing.T, pid int) {
+	syscall.Kill(pid, syscall.SIGTERM)
+	waitFor(t, "all threads sleep", func() bool {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid))
+		return !slices.ContainsFunc(threads, func(file string) bool {
+			status, _ := os.ReadFile(file)
+			return !strings.Contains(string(status), "State:\tS")
+		})
+	})
+}
+
 // systemd doesn't signal a program that has left the service's control group, as a login does.
 func TestServiceStopOutsideControlGroup(t *testing.T) {
 	other := newControlGroup(t)
@@ -148,7 +162,7 @@ echo $PPID; echo $$; while :; do sleep 0.01; done`)
 	if err != nil {
 		t.Fatal(err)
 	}
-	syscall.Kill(supervisor, syscall.SIGTERM)
+	deliverSIGTERM(t, supervisor)
 	for word := range strings.FieldsSeq(string(children)) {
 		if pid, _ := strconv.Atoi(word); pid != program {
 			syscall.Kill(pid, syscall.SIGTERM)

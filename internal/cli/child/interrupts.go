@@ -214,7 +214,19 @@ const serviceStopTime = 100 * time.Millisecond
 // serviceStops reports whether all processes have just got SIGTERM from outside. The witness alone
 // doesn't show that, because of a script's "kill 0". Nor does the supervisor, because of pkill.
 func (s *supervisor) serviceStops() bool {
-	return len(s.direct) > 0 && s.outsideTerm != 0 && clock()-s.outsideTerm < time.Second && !s.hasLeftService()
+	if s.outsideTerm == 0 || clock()-s.outsideTerm >= time.Second {
+		return false
+	}
+	flushSignals()
+	return len(s.direct) > 0 && !s.hasLeftService()
+}
+
+// flushSignals returns when the signals that are on their way through Go's runtime have reached
+// their channels. Only signal.Stop waits for that.
+func flushSignals() {
+	unused := make(chan os.Signal, 1)
+	signal.Notify(unused, syscall.SIGTERM)
+	signal.Stop(unused)
 }
 
 // hasLeftService reports whether a process has moved to another control group, as a login does.
