@@ -40,9 +40,6 @@ type plan struct {
 	Secrets   []Secret
 
 	KeepsGrant bool // see Command.Grant
-
-	SecretName string // with Secret, from a caller up to release 0.10 whose file has been replaced
-	Secret     []byte
 }
 
 // order is a later message to the supervisor: a signal for the program, or a call of Stop,
@@ -92,7 +89,6 @@ const (
 func init() {
 	if os.Args[0] == supervisorName {
 		fd, _ := strconv.Atoi(os.Getenv(controlVariable))
-		fd = max(fd, 3) // a caller of release 0.9, whose file has been replaced, sets no variable
 		syscall.CloseOnExec(fd)
 		supervise(os.NewFile(uintptr(fd), "control"))
 		os.Exit(0)
@@ -172,9 +168,6 @@ func supervise(control *os.File) {
 // has started it ends.
 func (s *supervisor) start(p *plan) report {
 	env := words(p.Env)
-	if p.SecretName != "" {
-		p.Secrets = []Secret{{p.SecretName, p.Secret}}
-	}
 	for _, secret := range p.Secrets {
 		name, err := storeSecret(secret.Data)
 		if err != nil {
