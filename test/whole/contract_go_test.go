@@ -88,7 +88,8 @@ func (s *goSession) acquire(a *attempt) (*grant, error) {
 		h := s.mayHold(a.thing, a.asked)
 		s.record(func() { h.Gone = time.Now() })
 		time.Sleep(time.Second)
-	case slices.ContainsFunc([]error{lock.ErrHeld, context.Canceled, coord.ErrNodeExists, once.ErrRunning, once.ErrDone, queue.ErrEmpty}, taken):
+	case slices.ContainsFunc([]error{lock.ErrHeld, context.Canceled, coord.ErrNodeExists, queue.ErrEmpty}, taken),
+		slices.ContainsFunc([]error{once.ErrRunning, once.ErrOverdue, once.ErrDone}, taken):
 		return nil, errRefused
 	}
 	return nil, err

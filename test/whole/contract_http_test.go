@@ -54,7 +54,8 @@ func (r *reply) failure() error {
 	switch {
 	case r.unknown():
 		return errUnknown
-	case r.ok(), r.Code == "lock_held", r.Code == "node_exists", r.Code == "timeout" && r.Outcome == "decided":
+	case r.ok(), r.Code == "lock_held", r.Code == "node_exists", r.Code == "timeout" && r.Outcome == "decided",
+		r.Code == "not_due", r.Code == "already_running", r.Code == "overdue":
 		return errRefused
 	}
 	return errors.New(r.Code)

@@ -103,7 +103,8 @@ func (w *world) startHolders() {
 				runs.hold(ctx, w, 1, 1, "their run of a job")
 				return nil
 			})
-			return errors.Is(err, once.ErrDone) || errors.Is(err, once.ErrRunning) || w.Worked(err)
+			overdue := errors.Is(err, once.ErrOverdue) // a fault can hold a run up for that long
+			return overdue || errors.Is(err, once.ErrDone) || errors.Is(err, once.ErrRunning) || w.Worked(err)
 		})
 	}
 	for range 3 {
