@@ -81,20 +81,21 @@ func (r *Recorder) Run(ctx context.Context) {
 }
 
 func (r *Recorder) record() {
-	st := r.Member.Status()
+	st, leases := r.Member.Status(), r.Leases()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if n := len(r.samples); n > 0 && time.Since(r.samples[n-1].at) < interval/2 {
 		return // another call of Run has measured
 	}
 	r.samples = slices.DeleteFunc(r.samples, func(s sample) bool { return time.Since(s.at) > retention })
-	r.samples = append(r.samples, r.measure(&st))
+	r.samples = append(r.samples, r.measure(&st, leases))
 	r.faults.observe(st.Conditions, r.Now())
 }
 
-func (r *Recorder) measure(st *op.Status) sample {
+// measure runs under the mutex, so it mustn't call the member, which may be paused in a test.
+func (r *Recorder) measure(st *op.Status, leases int64) sample {
 	s := sample{at: time.Now(), wall: op.Time(r.Now().UnixMilli()), free: freeBytes(st)}
-	s.Load = Load{st.Uptime.Milliseconds(), st.Applied, st.Pending, st.Sessions, r.Leases(), st.MemoryUsed}
+	s.Load = Load{st.Uptime.Milliseconds(), st.Applied, st.Pending, st.Sessions, leases, st.MemoryUsed}
 	s.syncs, s.slowSyncs = r.Metrics.Syncs()
 	return s
 }
@@ -138,9 +139,9 @@ func (r *Recorder) Load() []Load {
 
 // Report returns the vitals, without the names that a caller with these identities may not see.
 func (r *Recorder) Report(auth []op.Identity) *health.Vitals {
-	st := r.Member.Status()
+	st, leases := r.Member.Status(), r.Leases()
 	r.mu.Lock()
-	now := r.measure(&st)
+	now := r.measure(&st, leases)
 	all := append(slices.Clone(r.samples), now)
 	recurring := r.faults.recurring(r.Now())
 	r.mu.Unlock()
