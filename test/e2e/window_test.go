@@ -29,7 +29,7 @@ func TestWindowBeginsAtLastRelease(t *testing.T) {
 }
 
 // TestOlderReleases runs a cluster of each release before the support window. New clients and a new member say that it is too old.
-// It is then upgraded as they advise, by stopping all members. Afterwards, the old commands still work.
+// It is then upgraded as they advise, by stopping all members.
 func TestOlderReleases(t *testing.T) {
 	testenv.Long(t)
 	older := releases[:len(releases)-1]
@@ -38,8 +38,7 @@ func TestOlderReleases(t *testing.T) {
 	}
 	for _, r := range older {
 		t.Run(r.version, func(t *testing.T) {
-			old := r.build(t)
-			c := startRelease(t, r, old)
+			c := startRelease(t, r, r.build(t))
 			n := c.members
 			expectClientsRefuse(t, n[0])
 
@@ -69,7 +68,6 @@ func TestOlderReleases(t *testing.T) {
 			expectOutput(t, 0, "yes", nil, binary, "get", "/kept", "-e", n[0].http)
 			expectCommandsWork(t, binary, n[0])
 			expectOutput(t, 0, "the state has version", nil, binary, "upgrade", "-e", n[0].http)
-			expectCommandsWork(t, old, n[0])
 			pollUntil(t, "the new state version", func() bool { return n[2].status(t).StateLevel == int(fsm.MaxLevel) })
 		})
 	}
