@@ -14,7 +14,12 @@ func TestObservers(t *testing.T) {
 		c := coordtest.Start(t, 1, coordtest.InMemory(), coordtest.Observers(2))
 		create := func(member int, path string) {
 			t.Helper()
-			if _, err := c.Client(t, coord.WithEndpoints(c.Endpoints()[member])).Create(t.Context(), path, nil); err != nil {
+			one, err := coord.Dial(t.Context(), coord.WithEndpoints(c.Endpoints()[member]), coord.WithDialer(c.Dialer()))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer one.Close()
+			if _, err := one.Create(t.Context(), path, nil); err != nil {
 				t.Fatal(err)
 			}
 		}

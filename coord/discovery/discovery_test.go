@@ -410,8 +410,12 @@ func TestEventual(t *testing.T) {
 			t.Fatal(err)
 		}
 		register(t, s, "a")
-		for i := range 3 { // wait until all members have the instance
-			one := cluster.Client(t, func() coord.Option { return coord.WithEndpoints(cluster.Endpoints()[i]) }())
+		for _, endpoint := range cluster.Endpoints() { // wait until all members have the instance
+			one, err := coord.Dial(t.Context(), coord.WithEndpoints(endpoint), coord.WithDialer(cluster.Dialer()))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer one.Close()
 			await(t, one, "a passing")
 		}
 		leader := cluster.Leader()
