@@ -210,6 +210,14 @@ func TestRecipeActions(t *testing.T) {
 	p.gone("nav [href='#services'] .flag", "")
 }
 
+// A browser ignores a length without a unit, and nothing else would fail.
+func TestStylesHaveUnits(t *testing.T) {
+	t.Parallel()
+	m := startMember(t).fill()
+	m.open("tree//shop/checkout/rollout").until(element("[role=treeitem]", "rollout") + "?.style.paddingLeft === '50px'")
+	m.open("sessions").until(element("th", "Session") + "?.style.width === '112px'")
+}
+
 func TestTree(t *testing.T) {
 	t.Parallel()
 	m := startMember(t).fill()
@@ -678,7 +686,7 @@ func testOddNames(m *member, bin string) {
 // checkGo reports all compile errors of the snippets, except unused variables.
 func checkGo(t *testing.T, snippets []string) {
 	source := "package snippets\nimport \"context\"\n"
-	for _, name := range strings.Fields("api/spec coord coord/config coord/discovery coord/election coord/lock coord/queue") {
+	for name := range strings.FieldsSeq("api/spec coord coord/config coord/discovery coord/election coord/lock coord/queue") {
 		source += "import " + quote("github.com/coord-kv/coord/"+name) + "\n"
 	}
 	source += "var (ctx context.Context; client *coord.Client; node *coord.Node; data []byte; current config.Config; err error)\n"

@@ -220,7 +220,7 @@ func imageFiles(t *testing.T, files contents) contents {
 func testLicenses(t *testing.T, files, archive contents) {
 	text := archive[licenses.File]
 	want := []string{
-		"\nGo " + pinnedGo() + "\n", "\npreact 10.", "Jason Miller", "\nhtm 3.", "Gorilla WebSocket Authors", "Mozilla Public License",
+		"\nGo " + pinnedGo() + "\n", "\npreact 11.", "Jason Miller", "\nhtm 3.", "Gorilla WebSocket Authors", "Mozilla Public License",
 		"--- NOTICE\n\nPrometheus instrumentation library", "--- internal/github.com/golang/gddo/LICENSE",
 	}
 	for _, module := range must(buildinfo.Read(bytes.NewReader(archive["bin/coord"]))).Deps {
@@ -294,7 +294,7 @@ func TestGoVersion(t *testing.T) {
 	if setups == 0 {
 		t.Error("no file in .github uses setup-go, so this test doesn't see which Go the workflows use")
 	}
-	for _, file := range strings.Fields(sh(t, root, "git ls-files go.mod '*/go.mod'")) {
+	for file := range strings.FieldsSeq(sh(t, root, "git ls-files go.mod '*/go.mod'")) {
 		if bytes.Contains(must(os.ReadFile(filepath.Join(root, file))), []byte("\ntoolchain ")) {
 			t.Errorf("%s has a toolchain line; only .go-version pins Go", file)
 		}

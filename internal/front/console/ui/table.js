@@ -8,6 +8,8 @@ import { go, href, route } from './route.js'
 
 const pageSize = 50
 
+const cssLength = (/** @type {number | string | undefined} */ n) => (typeof n === 'number' ? `${n}px` : n)
+
 /**
  * With screen, each row is a link to its details.
  * @template T
@@ -16,7 +18,7 @@ const pageSize = 50
 export const Table = ({ label, columns, rows, id, screen, selected }) => html`
   <div class="box">
     <table aria-label=${label}>
-      <thead><tr>${columns.map(c => html`<th class=${c.class} style=${{ width: c.width }}>${c.title}</th>`)}</tr></thead>
+      <thead><tr>${columns.map(c => html`<th class=${c.class} style=${{ width: cssLength(c.width) }}>${c.title}</th>`)}</tr></thead>
       <tbody>${rows.map(row => html`<${Row} key=${id(row)} name=${id(row)} ...${{ row, columns, screen, selected }} />`)}</tbody>
     </table>
   </div>`

@@ -80,7 +80,7 @@ func failedPage(ctx context.Context, x handler.Request, q *Query) (out page[spec
 	}
 	out.Offset = q.start(out.Total)
 
-	in := &spec.PageNamed{Named: spec.Named{Name: q.Name}, Page: spec.Page{Limit: q.Limit}}
+	in := &spec.PageNamed{Name: q.Name, Limit: q.Limit}
 	skip := out.Offset
 	for name := range x.State().ChildNames(dir) {
 		if skip == 0 {

@@ -32,7 +32,7 @@ func (h history) services(ctx context.Context, x handler.Request, q *Query) (any
 
 // service lists the instances of a service, the least healthy first.
 func service(ctx context.Context, x handler.Request, q *Query) (any, error) {
-	all, err := handler.ResolveService(ctx, x, &spec.Resolve{ServiceName: spec.ServiceName{Service: q.Name}})
+	all, err := handler.ResolveService(ctx, x, &spec.Resolve{Service: q.Name})
 	if err != nil {
 		return nil, err
 	}

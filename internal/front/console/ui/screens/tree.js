@@ -8,7 +8,7 @@ import { go } from '../route.js'
 import { join, NodePane } from './node.js'
 
 const limit = 100
-const indent = (level = 0) => ({ paddingLeft: level * 14 - 6 })
+const indent = (level = 0) => ({ paddingLeft: `${level * 14 - 6}px` })
 
 /** @param {{node: Child, path: string, level: number, selected: string}} props */
 function Item({ node, path, level, selected }) {
