@@ -5,6 +5,6 @@ import globals from "globals";
 export default [
   { ignores: ["clients/node/cjs"] }, // generated
   js.configs.recommended,
-  { languageOptions: { ecmaVersion: 2023, globals: globals.nodeBuiltin } },
+  { languageOptions: { ecmaVersion: 2025, globals: globals.nodeBuiltin } },
   { files: ["docs/examples/websocket.js"], languageOptions: { globals: globals.browser } },
 ];

@@ -211,10 +211,6 @@ function toBuffer(data) {
   return Buffer.from(new Uint8Array(data.buffer, data.byteOffset, data.byteLength));
 }
 __name(toBuffer, "toBuffer");
-var merged = /* @__PURE__ */ __name((base, more) => (
-  /** @type {A & B} */
-  { __proto__: Object.prototype, ...base, ...more }
-), "merged");
 var toJson = /* @__PURE__ */ __name((value) => Buffer.from(JSON.stringify(value, (_, v) => typeof v === "bigint" ? String(v) : v)), "toJson");
 function encodeData(operation) {
   const { data, ...fields } = operation;
@@ -892,7 +888,7 @@ var Pool = class {
    * @param {Scope} scope @param {number} ms @param {boolean} keep the connection, for a request
    */
   async askCluster(scope, ms, keep) {
-    const options = merged(this.probe, { headers: keep ? {} : { connection: "close" } });
+    const options = { ...this.probe, headers: keep ? {} : { connection: "close" } };
     const [response] = await this.exchange(scope, { options, connect: ms, silence: ms });
     const { statusCode = 0, headers } = response;
     return statusCode < 500 ? String(headers["coord-cluster"] ?? "") : void 0;
@@ -940,7 +936,7 @@ var Pool = class {
    * @returns {Promise<Response>}
    */
   #send(scope, { options, body, connect, silence, role, inLine }, endTurn) {
-    const request = this.protocol.request(merged(options, { agent: this.agent }));
+    const request = this.protocol.request({ ...options, agent: this.agent });
     return new Promise((resolve2, reject) => {
       let sent = false;
       const abort = /* @__PURE__ */ __name(() => fail(new Error(`no ${sent ? "response" : "connection"} in time`)), "abort");
@@ -1150,7 +1146,7 @@ var Transport = class {
       await this.send(scope, { method: "GET", target: "/v1/whoami" }, patience);
     } catch (failure) {
       const error = ours(failure);
-      problems.set(error, merged(problems.get(error), { outcome: "refused" }));
+      problems.set(error, { ...problems.get(error), outcome: "refused" });
       if (temporary.has(error)) throw error;
     }
   }
@@ -1207,7 +1203,7 @@ var Transport = class {
   #exchange(scope, { method, target, body, wait = 0, ...request }, patience, member) {
     const { host, port, prefix } = this.settings.endpoints[member];
     const [path] = target.split("?");
-    const headers = merged(request.headers);
+    const headers = { ...request.headers };
     if (this.settings.authorization) headers.authorization ??= this.settings.authorization;
     if (body) headers["content-length"] = String(body.length);
     const progress = request.inLine ? `, ${PREFERENCE}` : "";
@@ -1410,7 +1406,7 @@ var GrantLease = class extends Lease {
       member: transport.member,
       checked: sent,
       forItem: request.forItem,
-      response: transport.send(this, merged(request, { headers }), patience)
+      response: transport.send(this, { ...request, headers }, patience)
     };
     const response = await this.#waiting.response;
     this.#waiting = null;
@@ -1746,9 +1742,8 @@ var Holder = class extends Scope {
   async run(held, block, limitMs) {
     this.check();
     held.grant.check();
-    let end = /* @__PURE__ */ __name(() => {
-    }, "end");
-    this.#block = { held, ended: new Promise((resolve2) => end = resolve2) };
+    const { promise: ended, resolve: end } = Promise.withResolvers();
+    this.#block = { held, ended };
     held.attempted = true;
     if (limitMs) held.startLimit(limitMs, this.warn);
     try {
@@ -1877,7 +1872,7 @@ var import_node_util3 = require("node:util");
 
 // src/confirm.js
 async function confirm(holder, held, check, end, release) {
-  const body = toJson({ checks: [merged(check, { token: held.grant.token })] });
+  const body = toJson({ checks: [{ ...check, token: held.grant.token }] });
   const request = { method: "POST", target: "/v1/txn", body };
   try {
     await holder.transport.call(holder.requests, request, end);
@@ -2434,9 +2429,9 @@ var Writer = class {
     scope ??= this.#lasting;
     const lease = needsOwnSession(request) ? void 0 : await this.#enter(scope, end);
     try {
-      const keyed = merged(lease?.headers, { "idempotency-key": (0, import_node_crypto2.randomUUID)() });
-      const headers = merged(request.headers, keyed);
-      return await this.transport.call(scope, merged(request, { headers }), end);
+      const keyed = { ...lease?.headers, "idempotency-key": (0, import_node_crypto2.randomUUID)() };
+      const headers = { ...request.headers, ...keyed };
+      return await this.transport.call(scope, { ...request, headers }, end);
     } catch (error) {
       const ended = ["session_expired", "no_session", "unauthenticated"].includes(ours(error).code);
       if (!(lease && ended && again)) throw error;

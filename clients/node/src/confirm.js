@@ -2,7 +2,7 @@
 import { now } from "./clock.js";
 import { ours, problems } from "./errors.js";
 import { PATIENCE } from "./transport.js";
-import { merged, toJson } from "./values.js";
+import { toJson } from "./values.js";
 
 /** @import { CoordError } from "./errors.js" */
 /** @import { Held } from "./grant.js" */
@@ -19,7 +19,7 @@ import { merged, toJson } from "./values.js";
  * @param {CoordError} [release]
  */
 export async function confirm(holder, held, check, end, release) {
-  const body = toJson({ checks: [merged(check, { token: held.grant.token })] });
+  const body = toJson({ checks: [{ ...check, token: held.grant.token }] });
   const request = { method: "POST", target: "/v1/txn", body };
   try {
     await holder.transport.call(holder.requests, request, end);

@@ -8,7 +8,6 @@ import { ours, problems, unreachable } from "./errors.js";
 import { hasEvents, lastLine } from "./progress.js";
 import { Scope } from "./scope.js";
 import { Semaphore } from "./turns.js";
-import { merged } from "./values.js";
 
 /** @import { Socket } from "node:net" */
 /** @typedef {[http.IncomingMessage, Buffer, Socket | null]} Response */
@@ -103,7 +102,7 @@ export class Pool {
    * @param {Scope} scope @param {number} ms @param {boolean} keep the connection, for a request
    */
   async askCluster(scope, ms, keep) {
-    const options = merged(this.probe, { headers: keep ? {} : { connection: "close" } });
+    const options = { ...this.probe, headers: keep ? {} : { connection: "close" } };
     const [response] = await this.exchange(scope, { options, connect: ms, silence: ms });
     const { statusCode = 0, headers } = response;
     return statusCode < 500 ? String(headers["coord-cluster"] ?? "") : undefined;
@@ -155,7 +154,7 @@ export class Pool {
    * @returns {Promise<Response>}
    */
   #send(scope, { options, body, connect, silence, role, inLine }, endTurn) {
-    const request = this.protocol.request(merged(options, { agent: this.agent }));
+    const request = this.protocol.request({ ...options, agent: this.agent });
     return new Promise((resolve, reject) => {
       let sent = false;
       const abort = () => fail(new Error(`no ${sent ? "response" : "connection"} in time`));

@@ -7,7 +7,6 @@ import { clearTimeout, now, setTimeout } from "./clock.js";
 import { atLimit, ours } from "./errors.js";
 import { Lease, RELEASE_LIMIT } from "./lease.js";
 import { Scope } from "./scope.js";
-import { merged } from "./values.js";
 
 /** @import { Request, Transport } from "./transport.js" */
 
@@ -65,9 +64,9 @@ export class Writer {
     scope ??= this.#lasting;
     const lease = needsOwnSession(request) ? undefined : await this.#enter(scope, end);
     try {
-      const keyed = merged(lease?.headers, { "idempotency-key": randomUUID() });
-      const headers = merged(request.headers, keyed);
-      return await this.transport.call(scope, merged(request, { headers }), end);
+      const keyed = { ...lease?.headers, "idempotency-key": randomUUID() };
+      const headers = { ...request.headers, ...keyed };
+      return await this.transport.call(scope, { ...request, headers }, end);
     } catch (error) {
       // No attempt is in doubt here. In a replaced cluster, the lease's secret is wrong.
       const ended = ["session_expired", "no_session", "unauthenticated"].includes(ours(error).code);
