@@ -3,7 +3,7 @@
 ARG BASE=scratch
 
 # The version of .go-version; a test in tools/release compares them.
-FROM golang:1.26.8 AS build
+FROM golang:1.27.5 AS build
 ARG VERSION=
 ARG REVISION=
 WORKDIR /src

@@ -166,7 +166,7 @@ func TestCardinality(t *testing.T) {
 		t.Errorf("%d series became %d", before, after)
 	}
 	series := 0
-	for _, line := range strings.Split(string(f.must("GET", "/metrics", "").body), "\n") {
+	for line := range strings.SplitSeq(string(f.must("GET", "/metrics", "").body), "\n") {
 		if line != "" && !strings.HasPrefix(line, "#") {
 			series++
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"runtime"
@@ -30,9 +31,7 @@ func TestWebSocketHandshake(t *testing.T) {
 	try := func(change ...string) *response {
 		lines := []string{"GET /v1/ws"}
 		headers := map[string]string{}
-		for k, v := range good {
-			headers[k] = v
-		}
+		maps.Copy(headers, good)
 		for i := 0; i < len(change); i += 2 {
 			headers[change[i]] = change[i+1]
 		}

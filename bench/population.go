@@ -85,14 +85,14 @@ func (p population) addAccess(s *service) error {
 		who := spec.AccountName{Account: name}
 		_, _, err := coord.Ask(ctx, c, spec.PutAccount, &spec.AccountSettings{AccountName: who})
 		if err == nil {
-			in := spec.TokenSettings{TokenName: spec.TokenName{AccountName: who, Name: "a"}, Token: token}
+			in := spec.TokenSettings{AccountName: who, Name: "a", Token: token}
 			_, _, err = coord.Ask(ctx, c, spec.PutToken, &in)
 		}
 		return err
 	}
 	rule := func(path string, other spec.ACLEntry) error {
 		acl := spec.ACL{other, {Scheme: "user", ID: tenantAccount, Perms: "cdrw"}}
-		in := spec.RuleSettings{NodePath: spec.NodePath{Path: path}, ACL: acl}
+		in := spec.RuleSettings{Path: path, ACL: acl}
 		_, _, err := coord.Ask(ctx, c, spec.PutRule, &in)
 		return err
 	}

@@ -45,14 +45,15 @@ type script struct {
 
 // start runs the load. The leader is its first endpoint.
 func (l language) start(s *server, mode string, count int) (*script, error) {
-	endpoints := "http://" + s.service().addr
+	var endpoints strings.Builder
+	endpoints.WriteString("http://" + s.service().addr)
 	for _, m := range s.members {
 		if m != s.system {
-			endpoints += ",http://" + m.(*service).addr
+			endpoints.WriteString(",http://" + m.(*service).addr)
 		}
 	}
 
-	return startScript(l.command(endpoints, mode, count), count)
+	return startScript(l.command(endpoints.String(), mode, count), count)
 }
 
 func (l language) command(endpoints, mode string, count int) *exec.Cmd {

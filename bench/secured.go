@@ -69,11 +69,11 @@ func (s *service) setRules() error {
 	account := spec.AccountName{Account: "bench"}
 	_, _, err = coord.Ask(ctx, c, spec.PutAccount, &spec.AccountSettings{AccountName: account})
 	if err == nil {
-		_, _, err = coord.Ask(ctx, c, spec.PutToken, &spec.TokenSettings{TokenName: spec.TokenName{AccountName: account, Name: "a"}, Token: token})
+		_, _, err = coord.Ask(ctx, c, spec.PutToken, &spec.TokenSettings{AccountName: account, Name: "a", Token: token})
 	}
 	rule := spec.RuleSettings{
-		NodePath: spec.NodePath{Path: "/"},
-		ACL:      spec.ACL{{Scheme: "x509", ID: "CN=ops", Perms: "a"}, {Scheme: "user", ID: "bench", Perms: "cdrw"}},
+		Path: "/",
+		ACL:  spec.ACL{{Scheme: "x509", ID: "CN=ops", Perms: "a"}, {Scheme: "user", ID: "bench", Perms: "cdrw"}},
 	}
 	for i := 0; i < benchRules && err == nil; i++ {
 		_, _, err = coord.Ask(ctx, c, spec.PutRule, &rule)

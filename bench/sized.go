@@ -70,11 +70,12 @@ syncLimit=60
 `
 
 func (z *sizedZooKeeper) start(l *large, i int) error {
-	config := ensembleOfOne
+	var config strings.Builder
+	config.WriteString(ensembleOfOne)
 	for n, role := range []string{"participant", "observer"} {
-		config += fmt.Sprintf("server.%d=%s:%d:%s\n", n+1, loopback(l.ports[n].peer), l.ports[n].second, role)
+		config.WriteString(fmt.Sprintf("server.%d=%s:%d:%s\n", n+1, loopback(l.ports[n].peer), l.ports[n].second, role))
 	}
-	cmd, err := configureZooKeeper(l.dirs[i], i, l.ports[i].client, config, fmt.Sprintf("-Xmx%dm", z.heap>>20), "-XX:+PrintClassHistogram")
+	cmd, err := configureZooKeeper(l.dirs[i], i, l.ports[i].client, config.String(), fmt.Sprintf("-Xmx%dm", z.heap>>20), "-XX:+PrintClassHistogram")
 	if err != nil {
 		return err
 	}

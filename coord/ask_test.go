@@ -141,7 +141,7 @@ func TestSameKey(t *testing.T) {
 	lost, e := newEndpoint(t, added, hangUp), newEndpoint(t, trouble(504, op.OutcomeUnknown, op.Unknown), added)
 	c := newClient(t, lost.URL, e.URL)
 	add := func() {
-		if _, _, err := Ask(t.Context(), c, spec.AddToCounter, &spec.Addition{Named: spec.Named{Name: "x"}, Add: 1}); err != nil {
+		if _, _, err := Ask(t.Context(), c, spec.AddToCounter, &spec.Addition{Name: "x", Add: 1}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -222,7 +222,7 @@ func TestNotCoord(t *testing.T) {
 		},
 	} {
 		e := newEndpoint(t, answer)
-		_, _, err := Ask(t.Context(), newClient(t, e.URL), spec.ReadCounter, &spec.PollNamed{Named: spec.Named{Name: "x"}})
+		_, _, err := Ask(t.Context(), newClient(t, e.URL), spec.ReadCounter, &spec.PollNamed{Name: "x"})
 		if _, ok := errors.AsType[*Error](err); !ok || !strings.Contains(err.Error(), "coord") {
 			t.Errorf("got %v", err)
 		}

@@ -37,7 +37,7 @@ type twoClusters struct {
 // listPaths read /a on the two paths of a client.
 var listPaths = map[string]func(context.Context, *coord.Client) error{
 	"HTTP": func(ctx context.Context, c *coord.Client) error {
-		_, _, err := coord.Ask(ctx, c, spec.ReadNode, &spec.NodeRead{NodePath: spec.NodePath{Path: "/a"}})
+		_, _, err := coord.Ask(ctx, c, spec.ReadNode, &spec.NodeRead{Path: "/a"})
 		return err
 	},
 	"WebSocket": func(ctx context.Context, c *coord.Client) error {

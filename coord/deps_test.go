@@ -23,7 +23,7 @@ func TestLinksNoServer(t *testing.T) {
 		"internal/base/certs": true, "internal/base/units": true, "internal/base/userfile": true,
 		"internal/base/phrase": true, "internal/base/suspend": true, "internal/base/wakeup": true, "internal/recipe": true, "op": true, "op/wire": true, "watch": true,
 	}
-	for _, pkg := range strings.Fields(string(out)) {
+	for pkg := range strings.FieldsSeq(string(out)) {
 		first, _, _ := strings.Cut(pkg, "/")
 		name, ours := strings.CutPrefix(pkg, module)
 		switch {

@@ -315,7 +315,7 @@ func ExampleAsk() {
 	client := dial(ctx)
 	defer client.Close()
 
-	visits := &spec.Addition{Named: spec.Named{Name: "visits"}, Add: 2}
+	visits := &spec.Addition{Name: "visits", Add: 2}
 	counter, _, err := coord.Ask(ctx, client, spec.AddToCounter, visits)
 	if err != nil {
 		log.Fatal(err)

@@ -460,7 +460,7 @@ func (s *service) deliver(w *fakeWatch) {
 	for z := max(from+1, 101); z <= w.pos; z++ {
 		if i := int(z - 101); i < len(s.applied) {
 			f.Events = append(f.Events, frame.Event{
-				Event: op.Event{Zxid: z, Type: op.Created, Path: s.applied[i]}, HasData: true, Data: make([]byte, 1000),
+				Zxid: z, Type: op.Created, Path: s.applied[i], HasData: true, Data: make([]byte, 1000),
 			})
 		}
 	}

@@ -172,9 +172,9 @@ func (m *machine) replayCreate(c *op.Replayed) error {
 			return errors.New("gives a session more ephemeral nodes than coord can hold")
 		}
 	}
-	n := m.importNode(&StoredNode{ACL: &op.ACLRef{List: c.ACL}, Node: op.Node{Path: c.Path, Stat: op.Stat{
+	n := m.importNode(&StoredNode{ACL: &op.ACLRef{List: c.ACL}, Path: c.Path, Stat: op.Stat{
 		Czxid: c.Zxid, Mzxid: c.Zxid, Pzxid: c.Zxid, Ctime: c.Time, Mtime: c.Time, Kind: c.Kind, EphemeralOwner: c.Session, TTL: c.TTL,
-	}}})
+	}})
 	switch c.Kind {
 	case op.Ephemeral: // the record doesn't say whether ZooKeeper has appended the number
 		n.numbered = endsInNumber(c.Path) && sequenceNodeOf(c.Path, &n).Seq == parent.creates()

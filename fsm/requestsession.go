@@ -89,7 +89,7 @@ func (v *View) ClaimExpires(path string) bool {
 // endRequests withdraws the claims of a session's waiting requests.
 func (m *machine) endRequests(id op.SessionID) {
 	var claims []uint64
-	for r := range m.requestSessions.Ascend(requestSession{request: request{session: id}}) {
+	for r := range m.requestSessions.Ascend(requestSession{session: id}) {
 		if r.session != id {
 			break
 		}

@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -365,12 +366,7 @@ func (w *words) arg(i int) string {
 }
 
 func (w *words) has(flag string) bool {
-	for _, p := range w.plain[1:] {
-		if p == flag {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(w.plain[1:], flag)
 }
 
 func (w *words) int(name string) int64 {

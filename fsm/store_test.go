@@ -237,7 +237,7 @@ func TestWhatIsPacked(t *testing.T) {
 func TestImportPacks(t *testing.T) {
 	var nodes []*StoredNode
 	for _, path := range []string{"/", "/a", "/a/b", "/a/b/c", "/a/b/d", "/a/e", "/f"} {
-		nodes = append(nodes, &StoredNode{Node: op.Node{Path: path, Data: []byte(path)}, ACL: &op.ACLRef{List: readWrite}})
+		nodes = append(nodes, &StoredNode{Path: path, Data: []byte(path), ACL: &op.ACLRef{List: readWrite}})
 	}
 	var states []string
 	for threshold, want := range map[int]int{never: 0, 0: 4, 4: 3} {
@@ -268,9 +268,9 @@ func TestLoaderChecksPaths(t *testing.T) {
 	for _, last := range []string{"/a/a/", "/a/a//b", "/a/a/.", "/a/a/\x01", "/a/a/\xff", "//b", "b", "", deepest + "/a", "/a/a/" + strings.Repeat("b", op.MaxPathBytes)} {
 		_, err := Import(1, nil, func(yield func(*StoredNode) bool) {
 			for i := range op.MaxDepth + 1 {
-				yield(&StoredNode{Node: op.Node{Path: deepest[:max(2*i, 1)]}, ACL: openACL})
+				yield(&StoredNode{Path: deepest[:max(2*i, 1)], ACL: openACL})
 			}
-			yield(&StoredNode{Node: op.Node{Path: last}, ACL: openACL})
+			yield(&StoredNode{Path: last, ACL: openACL})
 		}, atOnce{})
 		if want := fmt.Sprintf("%q is not a path", last); err == nil || err.Error() != want {
 			t.Errorf("Import(%.20q) = %.60v, want an error that it is not a path", last, err)

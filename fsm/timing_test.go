@@ -25,7 +25,7 @@ func TestSetTimeoutIsRecorded(t *testing.T) {
 		if (s.Former == time.Minute) != recorded {
 			t.Errorf("version %d: the former timeout is %v", stateVersion, s.Former)
 		}
-		s = do(0, &op.SetDeadlines{Sessions: []op.Deadline{{Expiry: op.Expiry{Session: 1}}}})
+		s = do(0, &op.SetDeadlines{Sessions: []op.Deadline{{Session: 1}}})
 		if s.Former != 0 {
 			t.Errorf("version %d: the former timeout is %v after a keep-alive", stateVersion, s.Former)
 		}

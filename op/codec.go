@@ -584,11 +584,11 @@ func (x *SetLimits) decode(d *decoder)      { x.Limits.decode(d) }
 // fields lists the limits in the order of their encoding. Durations are encoded as milliseconds.
 func (x *Limits) fields() (counts []*int64, times []*time.Duration) {
 	return []*int64{
-			&x.DataBytes, &x.RequestBytes, &x.TxnOps, &x.ChangedNodes, &x.EventBytes, &x.ReadBytes, &x.Ephemerals,
-			&x.Sessions, &x.SeqWindow, &x.SessionResults, &x.AllResults, &x.PrincipalKeys, &x.ACLEntries,
-		}, []*time.Duration{
-			&x.KeyWindow, &x.SessionMin, &x.SessionMax, &x.ContainerUnused,
-		}
+		&x.DataBytes, &x.RequestBytes, &x.TxnOps, &x.ChangedNodes, &x.EventBytes, &x.ReadBytes, &x.Ephemerals,
+		&x.Sessions, &x.SeqWindow, &x.SessionResults, &x.AllResults, &x.PrincipalKeys, &x.ACLEntries,
+	}, []*time.Duration{
+		&x.KeyWindow, &x.SessionMin, &x.SessionMax, &x.ContainerUnused,
+	}
 }
 
 // Append appends the encoding of the limits.

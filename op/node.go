@@ -2,6 +2,7 @@ package op
 
 import (
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -81,13 +82,13 @@ const (
 
 // String returns the letters and order of ZooKeeper's shell: "cdrwa" for all permissions.
 func (p Perm) String() string {
-	s := ""
+	var s strings.Builder
 	for i, perm := range [...]Perm{Make, Remove, Read, Write, Admin} {
 		if p&perm != 0 {
-			s += "cdrwa"[i : i+1]
+			s.WriteString("cdrwa"[i : i+1])
 		}
 	}
-	return s
+	return s.String()
 }
 
 // Identity is an identity that a caller has proven under a scheme: ("digest", "ann:hash"), ("ip", "10.0.0.5"),

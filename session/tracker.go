@@ -149,7 +149,7 @@ func (t *Tracker) Tick() {
 		if !e.silent && t.silentAt(e) <= t.now && e.deadline > t.now {
 			e.silent = true
 			t.silent = append(t.silent, op.Deadline{
-				Expiry: op.Expiry{Session: e.id, Epoch: e.epoch, Timeout: e.timeout}, Left: time.Duration(e.deadline-t.now) * t.tick,
+				Session: e.id, Epoch: e.epoch, Timeout: e.timeout, Left: time.Duration(e.deadline-t.now) * t.tick,
 			})
 		}
 		t.place(e)

@@ -2,6 +2,7 @@ package watch
 
 import (
 	"fmt"
+	"slices"
 	"sort"
 
 	"github.com/coord-kv/coord/op"
@@ -211,8 +212,8 @@ func (h *History) load(stored []Chunk, upTo op.Zxid) (chunks, error) {
 func contiguousRun(stored []Chunk, upTo op.Zxid) ([]Chunk, error) {
 	first := len(stored)
 	run := make([]Chunk, len(stored))
-	for i := len(stored) - 1; i >= 0; i-- {
-		c := stored[i]
+	for i, c := range slices.Backward(stored) {
+
 		if (i > 0 && stored[i-1].Seq >= c.Seq) || c.First == 0 || c.First > c.Last {
 			return nil, fmt.Errorf("couldn't use history chunk %d, from %d to %d: out of order", c.Seq, c.First, c.Last)
 		}

@@ -25,12 +25,12 @@ func ask[In, Out any](t *testing.T, c *coord.Client, r spec.Route[In, Out], in I
 func TestNodesByStructures(t *testing.T) {
 	c := coordtest.Start(t, 1).Client(t)
 	top, below := spec.NodePath{Path: "/a b?"}, spec.NodePath{Path: "/a b?/100%"}
-	first := ask(t, c, spec.PutNode, spec.NodeWrite{NodePath: top, Creation: spec.Creation{ACL: []string{"world:anyone:crwa"}}})
+	first := ask(t, c, spec.PutNode, spec.NodeWrite{NodePath: top, ACL: []string{"world:anyone:crwa"}})
 
 	txn := ask(t, c, spec.RunTxn, spec.Txn{
-		Checks: []spec.Operation{&spec.CheckOp{Target: spec.Target{Path: spec.Path(top.Path)}, If: spec.If{IfMatch: "1.7"}}},
+		Checks: []spec.Operation{&spec.CheckOp{Path: spec.Path(top.Path), IfMatch: "1.7"}},
 		Else: []spec.Operation{&spec.CreateOp{
-			Target: spec.Target{Path: spec.Path(below.Path)}, Payload: spec.Payload{Data: []byte{0xff}}, Kind: op.TTL, TTL: time.Hour,
+			Path: spec.Path(below.Path), Data: []byte{0xff}, Kind: op.TTL, TTL: time.Hour,
 		}},
 	})
 	if txn.Branch != "else" {
@@ -42,7 +42,7 @@ func TestNodesByStructures(t *testing.T) {
 	}
 
 	for recursive, want := range map[bool]int{true: 1, false: 0} {
-		in := spec.Watching{NodePath: top, Since: &first.Stat.Mzxid, Recursive: &recursive, Patience: spec.Patience{Wait: new(time.Duration)}}
+		in := spec.Watching{NodePath: top, Since: &first.Stat.Mzxid, Recursive: &recursive, Wait: new(time.Duration)}
 		if events := ask(t, c, spec.Watch, in).Events; len(events) != want {
 			t.Errorf("with recursive=%t, the events are %+v", recursive, events)
 		}

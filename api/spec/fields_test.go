@@ -231,8 +231,8 @@ func fillFields(t *testing.T, v reflect.Value, count *int) {
 	case !v.CanSet():
 		t.Fatalf("fillFields can't set an unexported field of type %s; add a case for its structure", v.Type())
 	case kind == reflect.Struct:
-		for i := range v.NumField() {
-			fillFields(t, v.Field(i), count)
+		for _, field := range v.Fields() {
+			fillFields(t, field, count)
 		}
 	case kind == reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 2, 2))

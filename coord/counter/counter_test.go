@@ -126,7 +126,7 @@ func TestWatch(t *testing.T) {
 				seen <- v
 			}
 		}()
-		for n := int64(0); n < 3; n++ {
+		for n := range int64(3) {
 			if v := <-seen; v != n {
 				t.Errorf("saw %d, not %d", v, n)
 			}

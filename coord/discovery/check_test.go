@@ -31,8 +31,8 @@ func TestVerdicts(t *testing.T) {
 			return err.Error()
 		}
 		found := map[string]error{"+": nil, "!": Warn(errors.New("hm")), "-": errors.New("no")}
-		v, out := verdict{health: health{status: Critical}}, "  critical\n"
-		for _, run := range strings.Fields(d.Input) {
+		v, out := verdict{status: Critical}, "  critical\n"
+		for run := range strings.FieldsSeq(d.Input) {
 			v.note(&c, found[run])
 			out += run + " " + string(v.status) + "\n"
 		}

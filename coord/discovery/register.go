@@ -124,7 +124,7 @@ func (o *registering) register(ctx context.Context, s *coord.Session, x Instance
 		writing: make(chan struct{}, 1),
 	}
 	for range r.checks {
-		r.verdicts = append(r.verdicts, verdict{health: health{status: Critical}})
+		r.verdicts = append(r.verdicts, verdict{status: Critical})
 	}
 	now := r.healthLocked()
 	rec.Status, rec.Reason = discovery.Status(now.status), now.reason

@@ -56,8 +56,7 @@ func ExampleMutex_TryLock() {
 
 	report := lock.New(session, "report", lock.Owner("host-2"))
 	_, err = report.TryLock(ctx)
-	var busy *lock.HeldError
-	if errors.As(err, &busy) {
+	if busy, ok := errors.AsType[*lock.HeldError](err); ok {
 		if holder, ok := busy.Holder(); ok {
 			fmt.Println(holder.Owner, "has it")
 		}

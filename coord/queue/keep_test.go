@@ -63,7 +63,7 @@ func TestKeep(t *testing.T) {
 			done.Add(1)
 			return nil
 		}, queue.Parallel(3), queue.JobTimeout(5*time.Second))
-		for _, data := range strings.Fields("error panic hang a b c d") {
+		for data := range strings.FieldsSeq("error panic hang a b c d") {
 			clustertest.Must(q.Push(ctx, []byte(data)))
 		}
 		time.Sleep(time.Minute)

@@ -39,11 +39,12 @@ func listMatches(words []string) string {
 		return ""
 	}
 
-	list := "these sections match your search best:"
+	var list strings.Builder
+	list.WriteString("these sections match your search best:")
 	for _, m := range matches[:min(len(matches), maxMatches)] {
-		list += "\n  coord manual " + m.args
+		list.WriteString("\n  coord manual " + m.args)
 	}
-	return list
+	return list.String()
 }
 
 // searchedSection is a passage of the manual. Its texts have the form that searchable returns.

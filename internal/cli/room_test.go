@@ -20,9 +20,9 @@ import (
 // writeSnapshot gives ZooKeeper's directory zk a tree that takes a little over 12 MiB in coord.
 func writeSnapshot(t *testing.T) {
 	t.Helper()
-	nodes := []*fsm.StoredNode{{Node: op.Node{Path: op.Root}, Creates: 24, ACL: &op.ACLRef{}}}
+	nodes := []*fsm.StoredNode{{Path: op.Root, Creates: 24, ACL: &op.ACLRef{}}}
 	for i := range 24 {
-		nodes = append(nodes, &fsm.StoredNode{Node: op.Node{Path: fmt.Sprintf("/%02d", i), Data: make([]byte, 1<<19)}, ACL: &op.ACLRef{}})
+		nodes = append(nodes, &fsm.StoredNode{Path: fmt.Sprintf("/%02d", i), Data: make([]byte, 1<<19), ACL: &op.ACLRef{}})
 	}
 	m, err := fsm.Import(1, nil, slices.Values(nodes), new(sync.WaitGroup))
 	if err != nil {

@@ -69,20 +69,21 @@ func (r *run) send(q request) (a answer) {
 
 // curl returns the request as a command. The shell variable with the member's name has its URL.
 func (q request) curl() string {
-	s := "curl "
+	var s strings.Builder
+	s.WriteString("curl ")
 	if q.method != http.MethodGet {
-		s += "-X " + q.method + " "
+		s.WriteString("-X " + q.method + " ")
 	}
-	s += "$" + q.member + quote(q.path)
+	s.WriteString("$" + q.member + quote(q.path))
 	if strings.HasPrefix(q.body, "@") { // -d would read a file
-		s += " --data-raw " + quote(q.body)
+		s.WriteString(" --data-raw " + quote(q.body))
 	} else if q.body != "" {
-		s += " -d " + quote(q.body)
+		s.WriteString(" -d " + quote(q.body))
 	}
 	for _, h := range q.headers {
-		s += " \\\n  -H " + quote(h)
+		s.WriteString(" \\\n  -H " + quote(h))
 	}
-	return s
+	return s.String()
 }
 
 var plainWord = regexp.MustCompile(`^[\w/.-]+$`)

@@ -84,7 +84,7 @@ func (s *script) process(member, process string) {
 
 // client marks a client as paused, killed or running. The script sends nothing for a client that doesn't run.
 func (s *script) client(who, process string) {
-	s.r.add(Event{Type: "client", Client: who, Faults: cluster.Faults{Process: process}})
+	s.r.add(Event{Type: "client", Client: who, Process: process})
 }
 
 // settle waits until all requests are answered and all members have the same state.

@@ -10,7 +10,7 @@ import (
 // TestDevSettings: the members of coord dev say who has configured them.
 func TestDevSettings(t *testing.T) {
 	from := map[string]api.Setting{}
-	for _, s := range (&server{Config: Config{Options: config.New()}}).settings(Member{Name: "n2"}) {
+	for _, s := range (&server{Options: config.New()}).settings(Member{Name: "n2"}) {
 		from[s.Name] = s
 	}
 	if got := from["name"]; got.Value != "n2" || got.From != "coord dev" {

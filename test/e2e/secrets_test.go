@@ -268,7 +268,7 @@ func (l *leakTest) failOverZooKeeper() {
 	if reply, _, err := c.Call(jute.OpSASL, zkPath(fmt.Sprintf(`username=%q,response=%s,%s`, l.shop+" "+l.shop[1:], secretMark, nonce))); reply.Code != jute.AuthFailed {
 		l.Errorf("SASL with a token as the name gives %d, %v; want AuthFailed", reply.Code, err)
 	}
-	for _, word := range strings.Fields("srvr stat mntr conf envi cons dump wchc wchp dirs") {
+	for word := range strings.FieldsSeq("srvr stat mntr conf envi cons dump wchc wchp dirs") {
 		conn := orPanic(net.Dial("tcp", c.RemoteAddr().String()))
 		io.WriteString(conn, word)
 		l.toClients["the word "+word] = string(orPanic(io.ReadAll(conn)))

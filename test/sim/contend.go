@@ -56,7 +56,7 @@ func (s *conn) meddled(err error) {
 }
 
 func (s *conn) spec(name string) (spec lock.Spec, rule op.Rule) {
-	spec = lock.Spec{Name: name, Options: lock.Options{Owner: fmt.Sprint(s.client.id)}, Rand: names{s.w}}
+	spec = lock.Spec{Name: name, Owner: fmt.Sprint(s.client.id), Rand: names{s.w}}
 	switch {
 	case name == semaphore:
 		spec.Mode = lock.Slot
@@ -108,7 +108,7 @@ func (s *conn) lock(name string) {
 func (s *conn) campaign() {
 	e, err := lock.NewElection(s, lock.Candidacy{
 		Name: election, Rand: names{s.w},
-		CandidateOptions: lock.CandidateOptions{ID: fmt.Sprint(s.client.id), Priority: s.w.rng.IntN(3) / 2},
+		ID: fmt.Sprint(s.client.id), Priority: s.w.rng.IntN(3) / 2,
 	})
 	if err != nil {
 		panic(err)

@@ -192,9 +192,9 @@ func TestPromiseSickSuccessor(t *testing.T) {
 		sick.Fault
 		after time.Duration
 	}{
-		{sick.Fault{Name: "slow-disk", Slowdown: slowdown{Sync: 200 * time.Millisecond}}, 0},
-		{sick.Fault{Name: "large-packets", Slowdown: slowdown{LosesLargeOut: true}}, 0},
-		{sick.Fault{Name: "delay", Slowdown: slowdown{Delay: 150 * time.Millisecond}}, settleTime},
+		{sick.Fault{Name: "slow-disk", Sync: 200 * time.Millisecond}, 0},
+		{sick.Fault{Name: "large-packets", LosesLargeOut: true}, 0},
+		{sick.Fault{Name: "delay", Delay: 150 * time.Millisecond}, settleTime},
 	} {
 		eachSeed(t, c.Name, *trials, func(t *testing.T, seed uint64) {
 			x := newSteadyTrial(t, seed)

@@ -139,8 +139,8 @@ func TestPromiseClockSteps(t *testing.T) {
 // A cluster that commits nothing has no ready member, and it recovers when the fault ends.
 func TestPromiseNoCommitsNotReady(t *testing.T) {
 	for _, fault := range []sick.Fault{
-		{Name: "stalled-disk", Slowdown: slowdown{Stalled: true}},
-		{Name: "large-packets", Slowdown: slowdown{LosesLargeOut: true}},
+		{Name: "stalled-disk", Stalled: true},
+		{Name: "large-packets", LosesLargeOut: true},
 	} {
 		eachSeed(t, fault.Name, *trials, func(t *testing.T, seed uint64) {
 			x := newSteadyTrial(t, seed)

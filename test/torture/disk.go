@@ -138,7 +138,7 @@ func (d *cachingDisk) obey(command string) {
 func serveDisk(dir string) error {
 	d, root := &cachingDisk{pages: map[int64]*page{}, durable: map[int64]*page{}}, new(fs.Inode)
 	_, err := fs.Mount(dir, root, &fs.Options{
-		MountOptions: fuse.MountOptions{DirectMountStrict: true, DisableSplice: true, DisableXAttrs: true},
+		DirectMountStrict: true, DisableSplice: true, DisableXAttrs: true,
 		OnAdd: func(ctx context.Context) {
 			root.AddChild("disk", root.NewPersistentInode(ctx, d, fs.StableAttr{}), false)
 		},

@@ -150,7 +150,7 @@ func TestRecognisedLock(t *testing.T) {
 
 func TestRecognisedLockDelay(t *testing.T) {
 	r, ctx := newRecognition(t)
-	conn, spec := r.Open(), lock.Spec{Name: "a", Options: lock.Options{Delay: time.Minute}}
+	conn, spec := r.Open(), lock.Spec{Name: "a", Delay: time.Minute}
 	held := prepared(prepared(lock.NewLock(conn, spec)).Acquire(ctx))
 
 	r.Expire(conn)
@@ -160,7 +160,7 @@ func TestRecognisedLockDelay(t *testing.T) {
 func TestRecognisedTransfer(t *testing.T) {
 	r, ctx := newRecognition(t)
 	campaign := func(id string) (*lock.Term, error) {
-		c := lock.Candidacy{Name: "/shards/7", CandidateOptions: lock.CandidateOptions{ID: id}}
+		c := lock.Candidacy{Name: "/shards/7", ID: id}
 		return prepared(lock.NewElection(r.Open(), c)).Campaign(ctx)
 	}
 	term := prepared(campaign("a"))

@@ -139,7 +139,7 @@ func (c *zooKeeperClient) request(sync bool, o jute.Opcode, body []byte) (reply,
 	c.mu.Lock()
 	if !c.connectLocked() {
 		defer c.mu.Unlock()
-		return reply{Reply: zkclient.Reply{Code: jute.SessionExpired}}, c.expired
+		return reply{Code: jute.SessionExpired}, c.expired
 	}
 	l, to := c.link, make(chan reply, 1)
 	if sync {

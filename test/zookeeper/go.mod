@@ -1,6 +1,6 @@
 module github.com/coord-kv/coord/test/zookeeper
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/coord-kv/coord v0.0.0

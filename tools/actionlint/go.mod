@@ -1,7 +1,7 @@
 // actionlint has a module of its own, because it needs an older go.yaml.in/yaml/v4 than oasdiff.
 module github.com/coord-kv/coord/tools/actionlint
 
-go 1.26.0
+go 1.27.0
 
 tool github.com/rhysd/actionlint/cmd/actionlint
 

@@ -27,7 +27,7 @@ func imageConfig(dockerfile string) (c v1.Config, err error) {
 		case word == "ENV" && !strings.ContainsAny(rest, ` "'$\`):
 			c.Env = append(c.Env, rest)
 		case word == "EXPOSE" && !strings.Contains(rest, "/"):
-			for _, port := range strings.Fields(rest) {
+			for port := range strings.FieldsSeq(rest) {
 				c.ExposedPorts[port+"/tcp"] = struct{}{}
 			}
 		case word == "ENTRYPOINT":

@@ -48,11 +48,11 @@ func (r *release) images(roots map[string]contents) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: image, Descriptor: v1.Descriptor{Platform: file.Platform()}})
+		index = mutate.AppendManifests(index, mutate.IndexAddendum{Add: image, Platform: file.Platform()})
 	}
 	names := map[string]string{oci + "ref.name": r.version, "io.containerd.image.name": "docker.io/library/coord:" + r.version}
 	dir, err := layout.Write(filepath.Join(r.temp, "oci"),
-		mutate.AppendManifests(empty.Index, mutate.IndexAddendum{Add: index, Descriptor: v1.Descriptor{Annotations: names}}))
+		mutate.AppendManifests(empty.Index, mutate.IndexAddendum{Add: index, Annotations: names}))
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,6 @@
 module github.com/coord-kv/coord/coord/discovery/grpcresolver
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/coord-kv/coord v0.0.0-20270105174616-03dc86f3bc89

@@ -42,7 +42,7 @@ type Result struct {
 // Prepare returns the plan for a directory with a CA, and a directory below it for each subject. The plan creates what
 // is missing, and renews what expires within 90 days, also for subjects of earlier runs. Prepare writes nothing.
 func Prepare(dir string, subjects []Subject, now time.Time) (*Plan, error) {
-	a := &authority{Plan: Plan{Files: map[string][]byte{}}, dir: dir, now: now}
+	a := &authority{Files: map[string][]byte{}, dir: dir, now: now}
 	if err := a.open(); err != nil {
 		return nil, err
 	}

@@ -26,7 +26,7 @@ func ParseMember(text string) (Subject, error) {
 	if strings.Contains(hosts, "=") {
 		return s, fmt.Errorf("%q has several members: repeat the flag for each member", text)
 	}
-	for _, given := range strings.Fields(strings.ReplaceAll(hosts, ",", " ")) {
+	for given := range strings.FieldsSeq(strings.ReplaceAll(hosts, ",", " ")) {
 		host := given
 		if h, _, err := net.SplitHostPort(host); err == nil && !strings.Contains(host, "/") {
 			host = h

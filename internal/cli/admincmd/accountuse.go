@@ -29,11 +29,12 @@ func raiseToBusiest(ctx context.Context, a *command.Invocation, accounts ...spec
 	}
 	wg.Wait()
 
-	whose := "the busiest endpoint"
+	var whose strings.Builder
+	whose.WriteString("the busiest endpoint")
 	byName := func(x spec.Account, name string) int { return strings.Compare(x.Name, name) }
 	for i, l := range lists {
 		if errs[i] != nil {
-			whose += "; unknown at " + endpoints[i]
+			whose.WriteString("; unknown at " + endpoints[i])
 			continue
 		}
 		for _, x := range accounts {
@@ -43,7 +44,7 @@ func raiseToBusiest(ctx context.Context, a *command.Invocation, accounts ...spec
 			}
 		}
 	}
-	return whose
+	return whose.String()
 }
 
 // useCells returns the columns of "accounts ls" that show the use.

@@ -271,7 +271,7 @@ func (b *bench) locks(ctx context.Context, name func(w int) string) (*tally, err
 			return nil, err
 		}
 		return func(ctx context.Context, w, _ int) error {
-			l, err := lock.NewLock(s.Conn(), lock.Spec{Name: name(w), Options: lock.Options{Owner: fmt.Sprintf("worker %d", w)}})
+			l, err := lock.NewLock(s.Conn(), lock.Spec{Name: name(w), Owner: fmt.Sprintf("worker %d", w)})
 			if err != nil {
 				return err
 			}

@@ -149,13 +149,14 @@ func faultTolerance(ms *spec.Members) string {
 }
 
 func changeProgress(ms *spec.Members) string {
-	text := "waiting for " + ms.WaitingFor
+	var text strings.Builder
+	text.WriteString("waiting for " + ms.WaitingFor)
 	for _, m := range ms.Members {
 		if m.CopySize >= 1<<20 && m.Role != m.Target {
-			text += fmt.Sprintf(": copied %d%% of %d MiB", 10*m.Copied/m.CopySize*10, m.CopySize>>20)
+			text.WriteString(fmt.Sprintf(": copied %d%% of %d MiB", 10*m.Copied/m.CopySize*10, m.CopySize>>20))
 		}
 	}
-	return text
+	return text.String()
 }
 
 func addMember(g *command.Globals) *cobra.Command {
@@ -201,7 +202,7 @@ func promoteMember(g *command.Globals) *cobra.Command {
 		Args:    positional("name"),
 	}, func([]string) memberChange {
 		return memberChange{
-			MemberChange: spec.MemberChange{Learner: new(false)}, verb: "promote", result: "votes",
+			Learner: new(false), verb: "promote", result: "votes",
 			done: func(_, now *spec.Seat) bool { return now != nil && now.Role == "voter" },
 		}
 	})
@@ -217,7 +218,7 @@ command. It may have another address. The old member is removed when the new one
 A majority of the voters must be up. If the new member fails before it has joined, run the command again.`,
 		Example: "  coord members replace n2\n  coord members replace n2 --cancel",
 	}, memberChange{
-		MemberChange: spec.MemberChange{Replace: new(true)}, verb: "replace", result: "is replaced",
+		Replace: new(true), verb: "replace", result: "is replaced",
 		done: func(old, now *spec.Seat) bool { return now != nil && (old == nil || old.ID != now.ID) },
 	})
 }
@@ -243,7 +244,7 @@ func cancellableChange(g *command.Globals, c *cobra.Command, x memberChange) *co
 			return x
 		}
 		return memberChange{
-			MemberChange: spec.MemberChange{Replace: new(false)}, verb: "keep", result: "stays",
+			Replace: new(false), verb: "keep", result: "stays",
 			done: func(_, now *spec.Seat) bool { return now != nil },
 		}
 	})

@@ -139,12 +139,13 @@ func unitSettings(ctx context.Context, unit string) map[string]string {
 	}
 
 	// The last assignment wins, and files override Environment.
-	lines := strings.ReplaceAll(values["Environment"], " ", "\n")
+	var lines strings.Builder
+	lines.WriteString(strings.ReplaceAll(values["Environment"], " ", "\n"))
 	for _, name := range files {
 		text, _ := os.ReadFile(name) // it may be only for root, as whom move.sh runs
-		lines += "\n" + string(text)
+		lines.WriteString("\n" + string(text))
 	}
-	for _, v := range variable.FindAllStringSubmatch(lines, -1) {
+	for _, v := range variable.FindAllStringSubmatch(lines.String(), -1) {
 		values[v[1]] = v[2]
 	}
 	return values

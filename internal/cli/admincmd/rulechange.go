@@ -38,7 +38,7 @@ func beginRuleChange(ctx context.Context, a *command.Invocation, path string, pr
 
 // ruleAt returns the rule that decides at path. Without rules, anyone may do everything.
 func (c *ruleChange) ruleAt(ctx context.Context, path string) *spec.Rule {
-	r, _, err := coord.Ask(ctx, c.a.Client, spec.ReadRule, &spec.RuleQuery{NodePath: spec.NodePath{Path: path}})
+	r, _, err := coord.Ask(ctx, c.a.Client, spec.ReadRule, &spec.RuleQuery{Path: path})
 	c.err = cmp.Or(c.err, err)
 	if err != nil || r.Rule == nil {
 		return &spec.Rule{ACL: spec.ACL{{Scheme: "world", ID: "anyone", Perms: namedRights["admin"]}}}

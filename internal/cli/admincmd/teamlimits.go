@@ -135,7 +135,7 @@ func (s *teamSetup) addQuota(ctx context.Context, q teamQuota) error {
 	case q.Prefix:
 		route = spec.PutPrefixQuota
 	case len(paths) == 0:
-		in := &spec.NodeWrite{NodePath: node, Creation: spec.Creation{Parents: true}}
+		in := &spec.NodeWrite{NodePath: node, Parents: true}
 		_, _, err := command.Ask(ctx, s.a, spec.PutNode, in, command.WriteOptions{Absent: true}.Header())
 		if err := unless(err, op.NodeExists); err != nil {
 			return err

@@ -215,7 +215,7 @@ func (r *teamRemoval) run(ctx context.Context) error {
 	r.a.Progress("removing the team %s", r.name)
 	if last := r.Rules[len(r.Rules)-1]; len(last.ACL) > 1 { // a second run must find it empty
 		others := func(e spec.ACLEntry) bool { return !namesAccount(spec.ACL{e}, r.name) }
-		in := &spec.RuleSettings{NodePath: spec.NodePath{Path: last.Path}, ACL: slices.DeleteFunc(slices.Clone(last.ACL), others)}
+		in := &spec.RuleSettings{Path: last.Path, ACL: slices.DeleteFunc(slices.Clone(last.ACL), others)}
 		if _, _, err := command.Ask(ctx, r.a, spec.PutRule, in); err != nil {
 			return err
 		}

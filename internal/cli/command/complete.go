@@ -54,7 +54,7 @@ func (g *Globals) CompletePath(c *cobra.Command, args []string, typed string) ([
 	if i := strings.LastIndexByte(typed, '/'); i > 0 {
 		dir = typed[:i]
 	}
-	in := &spec.ChildrenPage{NodePath: spec.NodePath{Path: dir}, NodePage: spec.NodePage{Limit: completionNames}}
+	in := &spec.ChildrenPage{Path: dir, Limit: completionNames}
 	l, _, err := coord.Ask(ctx, cl, spec.ReadChildren, in, http.Header{"Coord-Consistency": {op.Eventual.String()}})
 	if err != nil {
 		return nil, how

@@ -72,7 +72,7 @@ func (a *Invocation) SendJSON(ctx context.Context, r *spec.Info, body []byte, w 
 
 // ReadNode reads a node. Without headers, the read is linearizable.
 func (a *Invocation) ReadNode(ctx context.Context, path string, h ...http.Header) (*spec.Node, *coord.Answer, error) {
-	return coord.Ask(ctx, a.Client, spec.ReadNode, &spec.NodeRead{NodePath: spec.NodePath{Path: path}}, h...)
+	return coord.Ask(ctx, a.Client, spec.ReadNode, &spec.NodeRead{Path: path}, h...)
 }
 
 // Ask sends a request, and waits for its response for at most --timeout. It is for commands whose number of requests grows

@@ -90,7 +90,7 @@ func (d *subtreeDeleter) subtree(ctx context.Context, path string) error {
 
 // list returns the first children of a node. A missing node has none.
 func (d *subtreeDeleter) list(ctx context.Context, dir string) (list []spec.Child, more bool, err error) {
-	in := &spec.ChildrenPage{NodePath: spec.NodePath{Path: dir}, Stat: true, NodePage: spec.NodePage{Limit: stepNodes}}
+	in := &spec.ChildrenPage{Path: dir, Stat: true, Limit: stepNodes}
 	page, _, err := Ask(ctx, d.a, spec.ReadChildren, in)
 	switch {
 	case errors.Is(err, errGone):
@@ -177,10 +177,10 @@ func (d *subtreeDeleter) remaining(ctx context.Context, dir string, paths []stri
 func (d *subtreeDeleter) step(ctx context.Context, paths []string) error {
 	t := &spec.Txn{}
 	if d.cond != (spec.If{}) {
-		t.Checks = []spec.Operation{&spec.CheckOp{Target: spec.Target{Path: spec.Path(d.root)}, If: d.cond}}
+		t.Checks = []spec.Operation{&spec.CheckOp{Path: spec.Path(d.root), If: d.cond}}
 	}
 	for _, p := range paths {
-		t.Ops = append(t.Ops, &spec.DeleteOp{Target: spec.Target{Path: spec.Path(p)}, Recursive: true})
+		t.Ops = append(t.Ops, &spec.DeleteOp{Path: spec.Path(p), Recursive: true})
 	}
 
 	res, _, err := AskToDelete(ctx, d.a, spec.RunTxn, t, WriteOptions{Fence: d.fence})

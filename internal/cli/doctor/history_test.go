@@ -4,14 +4,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coord-kv/coord/internal/protocol/health"
 	"github.com/coord-kv/coord/op"
 )
 
 func TestHistories(t *testing.T) {
 	const hour, now = 3_600_000, 1_800_000_000_000
 	member := func(name string, zxid op.Zxid, hours op.Time) Member {
-		return Member{Name: name, Vitals: health.Vitals{Time: now, Journal: op.JournalStatus{Zxid: zxid, Time: now - hours*hour, Reason: "by a snapshot"}}}
+		return Member{Name: name, Time: now, Journal: op.JournalStatus{Zxid: zxid, Time: now - hours*hour, Reason: "by a snapshot"}}
 	}
 	for name, test := range map[string]struct {
 		other Member

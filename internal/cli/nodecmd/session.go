@@ -312,7 +312,7 @@ func (f *sessionCommands) setTTL() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			in := spec.SessionTTL{SessionName: spec.SessionName{ID: id}, TTL: ttl}
+			in := spec.SessionTTL{ID: id, TTL: ttl}
 			alive, answer, err := coord.Ask(ctx, a.Client, f.Update, &in, command.WriteOptions{Secret: secret}.Header())
 			if err != nil {
 				return command.Failed(err, "change the ttl of %s", id)

@@ -26,10 +26,8 @@ func (s *configRunner) save() bool {
 	if err == nil {
 		err = appconfig.Saved{
 			Name: s.app, Values: x.Values, Time: time.Now(), Services: services,
-			Version: appconfig.Version{
-				Number: x.Version, Author: x.Author, Comment: x.Comment, Set: x.Set, Deleted: x.Deleted, RolledBack: x.RolledBackTo,
-				At: x.Time, Written: x.Config.Zxid,
-			},
+			Number: x.Version, Author: x.Author, Comment: x.Comment, Set: x.Set, Deleted: x.Deleted, RolledBack: x.RolledBackTo,
+			At: x.Time, Written: x.Config.Zxid,
 		}.Save(s.fallback)
 	}
 	if err == nil {

@@ -45,7 +45,7 @@ func (s *configSource) next(ctx context.Context, x *appConfig, reached bool) (*a
 	if wasWatching { // x may be out of date, and a long poll from its zxid needn't show that
 		return readConfig(ctx, s.a, s.app, spec.AppVersion{})
 	}
-	poll := spec.Poll{Since: &x.Next, Patience: spec.Patience{Wait: new(command.PollWait)}}
+	poll := spec.Poll{Since: &x.Next, Wait: new(command.PollWait)}
 	return readConfig(ctx, s.a, s.app, spec.AppVersion{Poll: poll})
 }
 

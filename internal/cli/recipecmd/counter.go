@@ -52,7 +52,7 @@ func getCounter(g *command.Globals) *cobra.Command {
 		Example: "  coord counters get hits",
 		Args:    aName("counter", 0),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
-			v, answer, err := coord.Ask(ctx, a.Client, spec.ReadCounter, &spec.PollNamed{Named: spec.Named{Name: args[0]}}, a.ReadHeader())
+			v, answer, err := coord.Ask(ctx, a.Client, spec.ReadCounter, &spec.PollNamed{Name: args[0]}, a.ReadHeader())
 			if err != nil {
 				return command.Failed(err, "read counter %q", args[0])
 			}
@@ -109,7 +109,7 @@ func setCounter(g *command.Globals) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			v, answer, err := coord.Ask(ctx, a.Client, spec.SetCounter, &spec.CounterValue{Named: spec.Named{Name: args[0]}, Value: n})
+			v, answer, err := coord.Ask(ctx, a.Client, spec.SetCounter, &spec.CounterValue{Name: args[0], Value: n})
 			if err != nil {
 				return command.Failed(err, "set counter %q", args[0])
 			}

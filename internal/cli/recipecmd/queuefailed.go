@@ -31,7 +31,7 @@ them. -o raw prints ids.`,
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 			rows := [][]string{{"ID", "PRIORITY", "PUSHED", "ATTEMPTS", "SET ASIDE", "LAST FAILURE", "ITEM"}}
 			return a.Listing("items", p, rows, func(p spec.Page) ([]byte, string, [][]string, error) {
-				l, answer, err := command.Ask(ctx, a, spec.ListFailedItems, &spec.PageNamed{Named: spec.Named{Name: args[0]}, Page: p}, a.ReadHeader())
+				l, answer, err := command.Ask(ctx, a, spec.ListFailedItems, &spec.PageNamed{Name: args[0], Page: p}, a.ReadHeader())
 				if err != nil {
 					return nil, "", nil, command.Failed(err, "list what queue %q has set aside", args[0])
 				}
@@ -174,7 +174,7 @@ func settleEach(
 
 	for i, id := range ids {
 		a.Progress("%d of %d items done", i, len(ids))
-		in := &spec.FailedName{Named: spec.Named{Name: name}, ItemName: spec.ItemName{Item: id}}
+		in := &spec.FailedName{Name: name, Item: id}
 		_, answer, err := command.AskToDelete(ctx, a, r, in, command.WriteOptions{})
 		if all && errors.Is(err, &op.Error{Code: op.NoNode}) {
 			continue
@@ -210,7 +210,7 @@ func settleFailed(
 	c.RunE = g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
 		ids := args[1:]
 		for after := ""; all; {
-			in := &spec.PageNamed{Named: spec.Named{Name: args[0]}, Page: spec.Page{After: after}}
+			in := &spec.PageNamed{Name: args[0], After: after}
 			l, _, err := command.Ask(ctx, a, spec.ListFailedItems, in, a.ReadHeader())
 			if err != nil {
 				return command.Failed(err, "list what queue %q has set aside", args[0])

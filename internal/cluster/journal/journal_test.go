@@ -165,9 +165,9 @@ func TestRecord(t *testing.T) {
 	r.do(&op.Delete{Path: "/a", If: op.Always})
 	all, _ := r.scan("/a")
 	want := history.Record{
-		Moment: history.Moment{Zxid: 4, Time: 1003}, Type: op.Deleted, Caller: "digest:ann ip:10.0.0.5", ACL: acl, Quota: quota,
+		Zxid: 4, Time: 1003, Type: op.Deleted, Caller: "digest:ann ip:10.0.0.5", ACL: acl, Quota: quota,
 		Complete: true, HasZooKeeper: true, Rule: op.OpenACL,
-		Node: op.Node{Path: "/a", Data: []byte("one"), Stat: op.Stat{Czxid: 1, Mzxid: 1, Mtime: 1000, Kind: op.TTL, TTL: 5e9}},
+		Path: "/a", Data: []byte("one"), Stat: op.Stat{Czxid: 1, Mzxid: 1, Mtime: 1000, Kind: op.TTL, TTL: 5e9},
 	}
 	if len(all) != 2 || fmt.Sprint(*all[1]) != fmt.Sprint(want) {
 		t.Errorf("%d records, and the last is %+v", len(all), all[len(all)-1])

@@ -79,7 +79,7 @@ func (j *Journal) Reset(s fsm.State, now op.Time) {
 
 // begin empties the journal, which then starts at s, whose last change was no later than t.
 func (j *Journal) begin(s fsm.State, t op.Time, why string) {
-	q, h := &j.queue, history.Horizon{Moment: history.Moment{Zxid: s.Zxid(), Time: t}, Why: why}
+	q, h := &j.queue, history.Horizon{Zxid: s.Zxid(), Time: t, Why: why}
 	clear(q.entries)
 	q.entries = append(q.entries[:0], entry{step: func() { j.empty(h) }})
 	q.bytes = 0

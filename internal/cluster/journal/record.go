@@ -144,7 +144,7 @@ func (h *head) read(raw []byte) wire.Reader {
 func decode(raw []byte) *history.Record {
 	var h head
 	r := h.read(raw)
-	x := &history.Record{Moment: h.Moment, Type: h.typ, Node: op.Node{Path: h.path}}
+	x := &history.Record{Moment: h.Moment, Type: h.typ, Path: h.path}
 	if x.Type == history.Erased {
 		return x
 	}

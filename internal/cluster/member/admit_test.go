@@ -173,7 +173,7 @@ func TestStrangerIsTrustedWithoutAMajority(t *testing.T) {
 func TestNamesInStatusAreUnique(t *testing.T) {
 	s := op.Status{Members: []op.MemberStatus{{ID: 1}, {ID: 0xabcdef << 40}}}
 	for _, id := range []uint64{0xabcdef << 40, 1, 0} {
-		s.Plan.Members = append(s.Plan.Members, op.MemberProgress{Member: op.Member{Name: "n2", ID: id}})
+		s.Plan.Members = append(s.Plan.Members, op.MemberProgress{Name: "n2", ID: id})
 	}
 	new(Member).applyPlan(&s)
 	if s.Members[0].Name != "n2" || s.Members[1].Name != "n2 (old, abcdef)" {

@@ -21,9 +21,9 @@ func TestOpenChange(t *testing.T) {
 	must(t, err)
 	defer m.Close()
 	const plenty = 1 << 40
-	old := op.MemberProgress{Member: op.Member{Name: "n2", ID: 2, Role: op.Voter}}
+	old := op.MemberProgress{Name: "n2", ID: 2, Role: op.Voter}
 	next := func(role op.MemberRole, replaces, behind uint64, free int64) op.MemberProgress {
-		return op.MemberProgress{Member: op.Member{Name: "n2", ID: 3, Role: role, Target: op.Voter, Replaces: replaces}, Up: true, Behind: behind, Free: free}
+		return op.MemberProgress{Name: "n2", ID: 3, Role: role, Target: op.Voter, Replaces: replaces, Up: true, Behind: behind, Free: free}
 	}
 	for _, c := range []struct {
 		members         []op.MemberProgress

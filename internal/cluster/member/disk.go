@@ -200,7 +200,7 @@ func (d *Disk) makeRoom(cut *replica.Checkpoint) error {
 func (d *Disk) writeCheckpoint(cut *replica.Checkpoint, h *watch.History) (int64, error) {
 	wrote, now := d.progress(cut)
 	info, err := d.Store.WriteCheckpoint(storage.Header{
-		Position: storage.Position{Index: cut.Index, Term: cut.Term}, Zxid: uint64(cut.Zxid), Digest: cut.Digest, ConfState: cut.Conf,
+		Index: cut.Index, Term: cut.Term, Zxid: uint64(cut.Zxid), Digest: cut.Digest, ConfState: cut.Conf,
 	}, func(bytes int) error {
 		if cut.Outdated.Load() {
 			return replica.ErrOutdated

@@ -72,9 +72,8 @@ func (d *Disk) history(h *watch.History, upTo op.Zxid, bytes int) (change storag
 }
 
 func toStored(c watch.Chunk) storage.Chunk {
-	return storage.Chunk{Data: c.Bytes, ChunkInfo: storage.ChunkInfo{
-		Seq: c.Seq, First: uint64(c.First), Last: uint64(c.Last), Size: c.Size, Events: c.Events,
-	}}
+	return storage.Chunk{Data: c.Bytes,
+		Seq: c.Seq, First: uint64(c.First), Last: uint64(c.Last), Size: c.Size, Events: c.Events}
 }
 
 func (d *Disk) changed(change storage.ChunkChange) {

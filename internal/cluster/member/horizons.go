@@ -39,7 +39,7 @@ func (m *Member) FurtherJournal(ctx context.Context, path string, recursive bool
 	ctx, cancel := context.WithTimeout(ctx, horizonWait)
 	defer cancel()
 	var err error
-	own := history.Horizon{Moment: history.Moment{Zxid: math.MaxInt64}} // any journal reaches further than none
+	own := history.Horizon{Zxid: math.MaxInt64} // any journal reaches further than none
 	if m.Journal() != nil {
 		own, err = m.disk.Journal.Horizon(ctx, path, recursive)
 	}

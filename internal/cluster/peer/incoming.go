@@ -9,7 +9,7 @@ import (
 
 // receive passes the frames of an accepted stream to the Handler until the stream ends.
 func (p *peer) receive(conn net.Conn, class Class, boot uint64) {
-	s := &stream{streamKey: streamKey{class: class}, conn: conn, boot: boot, done: make(chan struct{})}
+	s := &stream{class: class, conn: conn, boot: boot, done: make(chan struct{})}
 	if !p.addStream(s) {
 		return
 	}

@@ -101,7 +101,7 @@ func (o *outgoing) connectAndServe(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 	defer stop()
-	s := &stream{streamKey: streamKey{class: o.class, outgoing: true}, conn: conn, boot: theirs.Boot, done: make(chan struct{})}
+	s := &stream{class: o.class, outgoing: true, conn: conn, boot: theirs.Boot, done: make(chan struct{})}
 	if !o.peer.addStream(s) {
 		conn.Close()
 		return 0, errors.New(o.peer.older(theirs.Boot))

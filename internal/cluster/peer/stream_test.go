@@ -506,7 +506,7 @@ func TestStreamIsReplacedInOrder(t *testing.T) {
 		p := n.peer(2)
 		stands := func(boot uint64) *stream {
 			conn, _ := net.Pipe()
-			return &stream{streamKey: streamKey{class: Bulk}, conn: conn, boot: boot, done: make(chan struct{})}
+			return &stream{class: Bulk, conn: conn, boot: boot, done: make(chan struct{})}
 		}
 		expect := func(what string, events ...string) {
 			t.Helper()

@@ -144,9 +144,8 @@ func openBolt(name string, flag int) (*boltManifest, error) {
 
 // classify distinguishes a damaged file from an error of the operating system.
 func (m *boltManifest) classify(err error) error {
-	var damage *CorruptError
 	var sys syscall.Errno
-	if errors.As(err, &damage) {
+	if _, ok := errors.AsType[*CorruptError](err); ok {
 		return err
 	}
 	if errors.Is(err, bolterrors.ErrTimeout) {

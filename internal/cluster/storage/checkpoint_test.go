@@ -203,8 +203,7 @@ func TestReceiveRefuses(t *testing.T) {
 	refuse := func(what string, info *Info, content []byte) {
 		t.Helper()
 		_, err := receive(s, info, content)
-		var corrupt *CorruptError
-		if !errors.As(err, &corrupt) {
+		if _, ok := errors.AsType[*CorruptError](err); !ok {
 			t.Errorf("%s: receive returned %v, want a CorruptError", what, err)
 		}
 	}

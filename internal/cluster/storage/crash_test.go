@@ -174,9 +174,9 @@ func checkPoisoned(t *testing.T, what string, s *Store, first error) {
 		"CommitChunks":     func() error { return s.CommitChunks(ChunkChange{}) },
 		"WriteCheckpoint":  func() error { _, err := checkpointAt(s, 1, 1); return err },
 		"CommitCheckpoint": func() error { return s.CommitCheckpoint(&Info{}, 0, ChunkChange{}) },
-		"Receive":          func() error { _, err := s.Receive(&Info{Header: Header{ClusterID: testCluster}}); return err },
+		"Receive":          func() error { _, err := s.Receive(&Info{ClusterID: testCluster}); return err },
 		"InstallSnapshot": func() error {
-			return s.InstallSnapshot(&Info{Header: Header{Position: Position{1 << 40, 1}}}, nil)
+			return s.InstallSnapshot(&Info{Position: Position{1 << 40, 1}}, nil)
 		},
 		"Reserve": func() error { return s.Reserve(1) },
 	}

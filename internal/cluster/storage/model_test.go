@@ -218,7 +218,7 @@ func (w *workload) install() func() error {
 	m.history = nil
 	for i := range w.rng.Uint64N(3) {
 		last := m.base.Index + i // identifies the chunk
-		chunks = append(chunks, Chunk{ChunkInfo: ChunkInfo{First: 1, Last: last}, Data: fmt.Appendf(nil, "events up to %d", last)})
+		chunks = append(chunks, Chunk{First: 1, Last: last, Data: fmt.Appendf(nil, "events up to %d", last)})
 		m.history = append(m.history, last)
 	}
 	var got *Info

@@ -84,8 +84,7 @@ func addAdvice(dir string, err error) error {
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
 		return refuseAccess(dir, err)
 	}
-	var c *CorruptError
-	if errors.As(err, &c) {
+	if _, ok := errors.AsType[*CorruptError](err); ok {
 		return fmt.Errorf("couldn't open the data directory: %w; nothing in %s was changed: keep a copy, and see %s", err, dir, manual.Ref("docs/troubleshooting.md#exit-codes"))
 	}
 	return fmt.Errorf("couldn't open the data directory: %w", err)

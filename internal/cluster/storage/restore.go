@@ -43,7 +43,7 @@ func Restore(o Options, id Identity, zxid uint64, digest [16]byte, state io.Writ
 		s.closeFiles()
 		return err
 	}
-	h := Header{Position: Position{Index: RestoredIndex, Term: 1}, Zxid: zxid, Digest: digest, ConfState: id.ConfState}
+	h := Header{Index: RestoredIndex, Term: 1, Zxid: zxid, Digest: digest, ConfState: id.ConfState}
 	if err := errors.Join(s.restore(id, h, state), s.Close()); err != nil {
 		return err
 	}

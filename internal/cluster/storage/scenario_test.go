@@ -73,7 +73,7 @@ func (sc *scenario) run(td *datadriven.TestData) string {
 		var change ChunkChange
 		if td.HasArg("chunk") {
 			seq := u("chunk", 0)
-			change.Add = []Chunk{{ChunkInfo: ChunkInfo{Seq: seq, First: seq * 10, Last: seq*10 + 9}, Data: []byte("events")}}
+			change.Add = []Chunk{{Seq: seq, First: seq * 10, Last: seq*10 + 9, Data: []byte("events")}}
 		}
 		if td.HasArg("drop") {
 			change.Drop = []uint64{u("drop", 0)}
@@ -81,7 +81,7 @@ func (sc *scenario) run(td *datadriven.TestData) string {
 		err = sc.s.CommitCheckpoint(sc.info, u("keep", 1<<60), change)
 	case "receive":
 		info, content := snapshotFor(sc.t, u("index", 0), u("term", 1))
-		chunk := Chunk{ChunkInfo: ChunkInfo{First: 1, Last: 2, Events: 2}, Data: []byte("events")}
+		chunk := Chunk{First: 1, Last: 2, Events: 2, Data: []byte("events")}
 		sc.info, sc.history, err = receiveWithHistory(sc.s, info, content, chunk)
 	case "discard":
 		err = sc.s.Discard(sc.info, sc.history)

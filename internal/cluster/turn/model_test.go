@@ -98,7 +98,7 @@ func (w *world) serves() bool   { return w.connected().isMajorityOf(w.voters) }
 // note returns the note that member i has on member j.
 func (w *world) note(i, j int) Note {
 	m := &w.members[j]
-	n := Note{Notice: Notice{Learner: m.learner}, Current: i == j || (m.link == connected && w.members[i].link == connected)}
+	n := Note{Learner: m.learner, Current: i == j || (m.link == connected && w.members[i].link == connected)}
 	if i == j || m.knownBy.has(i) {
 		n.Permit = m.claim
 	}
@@ -142,7 +142,7 @@ func (b *scratch) report(i int, s *snapshot) *Report {
 			voters = append(voters, Voter{ID: uint64(j), Name: names[j], Presence: s.presence[j]})
 		}
 	}
-	b.reports[i] = Report{Notice: Notice{Permit: s.claim, Learner: s.learner}, Ready: s.ready, Intact: true, Changing: s.changing, Voters: voters}
+	b.reports[i] = Report{Permit: s.claim, Learner: s.learner, Ready: s.ready, Intact: true, Changing: s.changing, Voters: voters}
 	return &b.reports[i]
 }
 

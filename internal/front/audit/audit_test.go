@@ -18,7 +18,7 @@ func TestFailuresAreLimited(t *testing.T) {
 		var out bytes.Buffer
 		l := New(&out, "n1")
 		refuse := func(address string) {
-			l.Write(Record{Address: address, Action: Action{Path: strings.Repeat("x", 5000)}, Err: &op.Error{Code: op.Denied}})
+			l.Write(Record{Address: address, Path: strings.Repeat("x", 5000), Err: &op.Error{Code: op.Denied}})
 		}
 		expect := func(text string, want int) {
 			t.Helper()

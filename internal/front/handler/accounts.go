@@ -116,7 +116,7 @@ func PutToken(ctx context.Context, x Request, in *spec.TokenSettings) (*spec.Iss
 	if r, ok := x.(attempt.Repeating); ok && r.Repeating() && in.Token == "" {
 		return nil, op.Errorf(op.BadRequest, "with Idempotency-Key, send the token yourself: only its hash is stored, so a retry couldn't return it")
 	}
-	out := &spec.IssuedToken{Account: in.Account, AccountToken: spec.AccountToken{Name: in.Name}, Token: cmp.Or(in.Token, spec.NewToken())}
+	out := &spec.IssuedToken{Account: in.Account, Name: in.Name, Token: cmp.Or(in.Token, spec.NewToken())}
 	if in.TTL != 0 {
 		out.Expires = op.Time(x.Now().Add(in.TTL).UnixMilli())
 	}

@@ -117,7 +117,7 @@ func (t *Tree) Node(ctx context.Context) (op.Node, error) {
 func (t *Tree) old(ctx context.Context, w *oldVersion) (treefile.Node, error) {
 	path := w.path
 	if w.hidden {
-		return treefile.Node{Node: op.Node{Path: path}}, nil
+		return treefile.Node{Path: path}, nil
 	}
 	x, err := w.ref.Load(ctx)
 	if err != nil {

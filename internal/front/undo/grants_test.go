@@ -83,7 +83,7 @@ func (r *rig) loseLock(dir string, options lock.Options) {
 }
 
 func (r *rig) candidate(dir, id string) *lock.Election {
-	return must(lock.NewElection(r.Open(), lock.Candidacy{Name: dir, CandidateOptions: lock.CandidateOptions{ID: id}}))
+	return must(lock.NewElection(r.Open(), lock.Candidacy{Name: dir, ID: id}))
 }
 
 func (r *rig) beginRun() {

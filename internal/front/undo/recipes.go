@@ -273,7 +273,7 @@ func (w *walk) leaveLockNode(e *past.Entry) error {
 		what, dir = "lock", op.Parent(dir)
 	}
 	defer func(outer instance) { w.in = outer }(w.in)
-	w.in = instance{kind: kind{what: what}, node: dir}
+	w.in = instance{what: what, node: dir}
 	return w.leaveToSessions(e)
 }
 

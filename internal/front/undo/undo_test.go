@@ -99,7 +99,7 @@ func TestNewerTimerWithOwnPath(t *testing.T) {
 	r := newRig(t, 1, 16<<20)
 	r.do(put("/shop/url", "right"))
 	zxid := r.View().Zxid()
-	l, _ := lock.NewLock(r.Open(), lock.Spec{Name: "/shop/job", Options: lock.Options{AtLeast: time.Hour}})
+	l, _ := lock.NewLock(r.Open(), lock.Spec{Name: "/shop/job", AtLeast: time.Hour})
 	g, err := l.Acquire(ctx)
 	if err != nil {
 		t.Fatal(err)

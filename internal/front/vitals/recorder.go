@@ -94,8 +94,8 @@ func (r *Recorder) record() {
 
 // measure runs under the mutex, so it mustn't call the member, which may be paused in a test.
 func (r *Recorder) measure(st *op.Status, leases int64) sample {
-	s := sample{at: time.Now(), wall: op.Time(r.Now().UnixMilli()), free: freeBytes(st)}
-	s.Load = Load{st.Uptime.Milliseconds(), st.Applied, st.Pending, st.Sessions, leases, st.MemoryUsed}
+	s := sample{at: time.Now(), wall: op.Time(r.Now().UnixMilli()), free: freeBytes(st),
+		Load: Load{st.Uptime.Milliseconds(), st.Applied, st.Pending, st.Sessions, leases, st.MemoryUsed}}
 	s.syncs, s.slowSyncs = r.Metrics.Syncs()
 	return s
 }

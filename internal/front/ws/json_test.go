@@ -129,7 +129,7 @@ func TestManyFaults(t *testing.T) {
 
 // BenchmarkEventsEncoded measures how long it takes to encode one event for one watch, in each format.
 func BenchmarkEventsEncoded(b *testing.B) {
-	e := frame.Event{Event: op.Event{Zxid: 1 << 20, Type: op.Changed, Path: "/app/config", Version: 7}}
+	e := frame.Event{Zxid: 1 << 20, Type: op.Changed, Path: "/app/config", Version: 7}
 	with := e
 	with.HasData, with.Data = true, []byte(strings.Repeat("x", 100))
 	for name, codec := range map[string]codec{"binary": binCodec{}, "JSON": newJSONCodec()} {

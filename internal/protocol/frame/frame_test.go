@@ -47,9 +47,9 @@ func samples() []Frame {
 		&Watching{Watch: 7, Pos: 12},
 		&Initial{Watch: 7, Pos: 12, Nodes: []op.Node{{Path: "/a", Data: []byte("abc"), Stat: *stat}}, More: true},
 		&Events{Watch: 7, Pos: 30, Events: []Event{
-			{Event: op.Event{Zxid: 20, Type: op.Created, Kind: op.Ephemeral, Path: "/a"}, HasData: true, Data: []byte("abc")},
-			{Event: op.Event{Zxid: 20, Type: op.Changed, Path: "/a", Version: -5}, HasData: true},
-			{Event: op.Event{Zxid: 29, Type: op.ACLChanged, Path: "/b"}},
+			{Zxid: 20, Type: op.Created, Kind: op.Ephemeral, Path: "/a", HasData: true, Data: []byte("abc")},
+			{Zxid: 20, Type: op.Changed, Path: "/a", Version: -5, HasData: true},
+			{Zxid: 29, Type: op.ACLChanged, Path: "/b"},
 		}},
 		&Bookmark{Watch: 7, Pos: 31},
 		&Ended{Watch: 7, Pos: 31, Err: failed},

@@ -170,7 +170,7 @@ func (p *Plan) deleteOthers(have map[string]*Node, want map[string]*entry, prune
 // create adds the creation of a node, which gets that many children.
 func (p *Plan) create(path string, e *entry, children int32) {
 	stat := op.Stat{Kind: *cmp.Or(e.kind, new(op.Persistent)), TTL: e.ttl, NumChildren: children}
-	n := &Node{Node: op.Node{Path: path, Data: e.data, Stat: stat}, ACL: e.acl, Quota: *cmp.Or(e.quota, &op.Quota{}), NextSequence: e.nextSequence}
+	n := &Node{Path: path, Data: e.data, Stat: stat, ACL: e.acl, Quota: *cmp.Or(e.quota, &op.Quota{}), NextSequence: e.nextSequence}
 	n.ZooKeeperKind, n.ZooKeeperACL = e.zooKeeperKind, e.zooKeeperACL
 	p.Changes = append(p.Changes, Change{Path: path, New: n, line: e.line})
 }

@@ -369,7 +369,7 @@ func TestDetails(t *testing.T) {
 		{long + "\n", long + "\nb\n", `from line 2:|+ "b"`},
 		{long + "ä", long + "ö", `from byte 83:|- "éééééééééä"|+ "éééééééééö"`},
 	} {
-		c := Change{Old: &Node{Node: op.Node{Data: []byte(test.from)}}, New: &Node{Node: op.Node{Data: []byte(test.to)}}}
+		c := Change{Old: &Node{Data: []byte(test.from)}, New: &Node{Data: []byte(test.to)}}
 		if got := strings.Join(c.Details(), "|"); got != test.want {
 			t.Errorf("got %s, want %s", got, test.want)
 		}

@@ -229,11 +229,12 @@ func yamlNode(name string, fields []field) string {
 	if onlyData(fields) {
 		return key + ":" + yamlValue(fields[0].value, "  ")
 	}
-	text := key + ":\n"
+	var text strings.Builder
+	text.WriteString(key + ":\n")
 	for _, f := range fields {
-		text += "  " + f.name + ":" + yamlValue(f.value, "    ")
+		text.WriteString("  " + f.name + ":" + yamlValue(f.value, "    "))
 	}
-	return text
+	return text.String()
 }
 
 // yamlValue returns what follows the colon of a key. indent begins each further line.

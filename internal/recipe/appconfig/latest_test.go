@@ -10,7 +10,7 @@ import (
 func TestLatest(t *testing.T) {
 	var l Latest
 	shown := func(zxid op.Zxid, number int64, value string) Config {
-		return Config{Version: Version{Number: number}, Zxid: zxid, Values: map[string]string{"a": value}}
+		return Config{Number: number, Zxid: zxid, Values: map[string]string{"a": value}}
 	}
 	for i, x := range []struct {
 		c     Config

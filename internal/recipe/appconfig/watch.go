@@ -27,7 +27,7 @@ func (s *Settings) WatchNode(path string) *Watch {
 		}
 		stat := nodes[0].Stat
 		return Config{
-			Version: Version{Number: int64(stat.Version), At: stat.Mtime, Written: stat.Mzxid}, Zxid: at, Node: stat,
+			Number: int64(stat.Version), At: stat.Mtime, Written: stat.Mzxid, Zxid: at, Node: stat,
 			Values: map[string]string{"": string(nodes[0].Data)},
 		}
 	})

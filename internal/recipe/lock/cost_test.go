@@ -120,7 +120,7 @@ func TestManyCandidates(t *testing.T) {
 	testenv.Long(t)
 	const n = 1000
 	c := newCrowd(t, n, func(ctx context.Context, conn *conn, i int) (func(context.Context) error, error) {
-		e, err := NewElection(conn, Candidacy{Name: "x", CandidateOptions: CandidateOptions{Priority: min(i, 1) - 1}, Rand: conn.w})
+		e, err := NewElection(conn, Candidacy{Name: "x", Priority: min(i, 1) - 1, Rand: conn.w})
 		if err != nil {
 			return nil, err
 		}

@@ -68,7 +68,7 @@ func NewElection(conn recipe.Conn, c Candidacy) (*Election, error) {
 
 func (e *Election) nodeData(arrived op.Zxid) []byte {
 	return encode(participantData{
-		Owner: e.c.ID, Label: Label{Metadata: e.c.Value}, Priority: e.c.Priority, Arrived: arrived,
+		Owner: e.c.ID, Metadata: e.c.Value, Priority: e.c.Priority, Arrived: arrived,
 		Grace: max(e.c.Grace, minGrace).Milliseconds(), Scheme: e.c.Scheme,
 	})
 }

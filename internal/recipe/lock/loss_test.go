@@ -79,7 +79,7 @@ func holdFor(ctx context.Context, c *conn, method string) (path string, wait fun
 		return g.Path, g.Lost, nil
 	}
 
-	e, err := NewElection(c, Candidacy{Name: "x", CandidateOptions: CandidateOptions{ID: "ann"}, Rand: c.w})
+	e, err := NewElection(c, Candidacy{Name: "x", ID: "ann", Rand: c.w})
 	if err != nil {
 		return "", nil, err
 	}

@@ -36,7 +36,7 @@ func TestTakenOutWhileYielding(t *testing.T) {
 		c := w.open()
 		w.spawn(id, func(ctx context.Context, task *task) {
 			defer stopped()
-			e, err := NewElection(c.as(task), Candidacy{Name: "x", CandidateOptions: CandidateOptions{ID: id, Priority: priority}, Rand: w})
+			e, err := NewElection(c.as(task), Candidacy{Name: "x", ID: id, Priority: priority, Rand: w})
 			if err != nil {
 				t.Error(err)
 				return

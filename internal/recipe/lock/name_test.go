@@ -19,10 +19,10 @@ func TestTexts(t *testing.T) {
 			Options{Owner: strings.Repeat("x", 513)}, CandidateOptions{ID: strings.Repeat("x", 513)}, op.TooLarge,
 		},
 		"the metadata and the value are too long": {
-			Options{Label: Label{Metadata: strings.Repeat("é", 2049)}}, CandidateOptions{Value: strings.Repeat("é", 2049)}, op.TooLarge,
+			Options{Metadata: strings.Repeat("é", 2049)}, CandidateOptions{Value: strings.Repeat("é", 2049)}, op.TooLarge,
 		},
 		"the metadata and the value aren't text": {
-			Options{Label: Label{Metadata: "\xff"}}, CandidateOptions{Value: "\xff"}, op.BadRequest,
+			Options{Metadata: "\xff"}, CandidateOptions{Value: "\xff"}, op.BadRequest,
 		},
 	} {
 		_, lock := NewLock(nil, Spec{Name: "a", Options: c.lock})

@@ -29,7 +29,7 @@ func TestObserveAtAnyMoment(t *testing.T) {
 			c := w.open()
 			w.spawn(id, func(ctx context.Context, task *task) {
 				defer stopped()
-				e, err := NewElection(c.as(task), Candidacy{Name: "x", CandidateOptions: CandidateOptions{ID: id}, Rand: w})
+				e, err := NewElection(c.as(task), Candidacy{Name: "x", ID: id, Rand: w})
 				if err != nil {
 					t.Error(err)
 					return

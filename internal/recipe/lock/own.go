@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/internal/recipe"
@@ -250,14 +251,15 @@ func (l *waitQueue) minHoldToken(ctx context.Context) (op.Zxid, error) {
 // notHeldBySession returns the error for a session that doesn't hold the lock. If it held the lock recently, the error
 // includes the reason for the loss.
 func (l *waitQueue) notHeldBySession(ctx context.Context, name string, token op.Zxid) error {
-	detail := fmt.Sprintf("%s doesn't hold %s", l.conn.Session(), name)
+	var detail strings.Builder
+	detail.WriteString(fmt.Sprintf("%s doesn't hold %s", l.conn.Session(), name))
 	i := &Info{Dir: l.dir}
 	i.readHistory(ctx, l.conn)
 	for _, t := range i.History {
 		if t.Session == l.conn.Session() && (token == 0 || token == t.Token) {
-			detail += " any more: " + t.end()
+			detail.WriteString(" any more: " + t.end())
 			break
 		}
 	}
-	return &op.Error{Code: op.NotHolder, Outcome: op.Decided, Detail: detail}
+	return &op.Error{Code: op.NotHolder, Outcome: op.Decided, Detail: detail.String()}
 }

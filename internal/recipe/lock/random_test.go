@@ -82,11 +82,11 @@ func (g *game) play() {
 	g.applied = func(r *op.Request, _ *op.Result) { g.checkLeft(r) }
 	specs := [][]Spec{
 		{{Mode: Exclusive}},
-		{{Mode: Exclusive}, {Mode: Exclusive, Options: Options{AtLeast: 50 * time.Millisecond}}},
+		{{Mode: Exclusive}, {Mode: Exclusive, AtLeast: 50 * time.Millisecond}},
 		{{Mode: Read}, {Mode: Read}, {Mode: Write}},
 		{{Mode: Slot, Slots: 2}},
-		{{Mode: Exclusive, Options: Options{Delay: 50 * time.Millisecond}}, {Mode: Exclusive}, {Mode: Exclusive, Options: Options{Delay: time.Second}}},
-		{{Mode: Read}, {Mode: Write, Options: Options{Delay: 50 * time.Millisecond}}, {Mode: Write, Options: Options{AtLeast: 20 * time.Millisecond, Delay: time.Second}}},
+		{{Mode: Exclusive, Delay: 50 * time.Millisecond}, {Mode: Exclusive}, {Mode: Exclusive, Delay: time.Second}},
+		{{Mode: Read}, {Mode: Write, Delay: 50 * time.Millisecond}, {Mode: Write, AtLeast: 20 * time.Millisecond, Delay: time.Second}},
 	}[g.rng.IntN(6)]
 	g.mode = func() Spec { return specs[g.rng.IntN(len(specs))] }
 	for i := range 2 + g.rng.IntN(5) {

@@ -171,7 +171,7 @@ func (s *scenario) fail(who string, err error) {
 func (s *scenario) lock(d *datadriven.TestData, who, name string) {
 	own := s.session(arg(d, "session", who))
 	spec := Spec{
-		Name: name, Options: Options{Owner: arg(d, "owner", who), Scheme: arg(d, "scheme", "")}, Rand: s, Slots: number(arg(d, "slots", "0")),
+		Name: name, Owner: arg(d, "owner", who), Scheme: arg(d, "scheme", ""), Rand: s, Slots: number(arg(d, "slots", "0")),
 		Mode: Mode(slices.Index([]string{"exclusive", "write", "read", "slot"}, arg(d, "mode", "exclusive"))),
 	}
 	spec.AtLeast, _ = time.ParseDuration(arg(d, "at-least", "0s"))
@@ -226,7 +226,7 @@ func (s *scenario) all(who string, names []string) {
 		defer stopped()
 		var specs []Spec
 		for _, n := range names {
-			specs = append(specs, Spec{Name: n, Options: Options{Owner: who}, Rand: s, Waiting: func(n int) { s.say("%s: %d ahead", who, n) }})
+			specs = append(specs, Spec{Name: n, Owner: who, Rand: s, Waiting: func(n int) { s.say("%s: %d ahead", who, n) }})
 		}
 		grants, err := AcquireAll(ctx, c.as(t), specs...)
 		if err != nil {
@@ -254,9 +254,7 @@ func (s *scenario) elect(d *datadriven.TestData, who, name string) {
 		defer stopped()
 		e, err := NewElection(c.as(t), Candidacy{
 			Name: name, Rand: s,
-			CandidateOptions: CandidateOptions{
-				ID: arg(d, "id", who), Priority: number(arg(d, "priority", "0")), Value: arg(d, "value", ""), Scheme: arg(d, "scheme", ""),
-			},
+			ID: arg(d, "id", who), Priority: number(arg(d, "priority", "0")), Value: arg(d, "value", ""), Scheme: arg(d, "scheme", ""),
 			Waiting: func(n int) { s.say("%s: %d ahead", who, n) },
 		})
 		if err != nil {

@@ -19,7 +19,7 @@ func TestWriterBehindDowngradedIsNeverHeld(t *testing.T) {
 	var g *Grant
 	w.spawn("writer", func(ctx context.Context, task *task) {
 		defer stopped()
-		if l, err := NewLock(c.as(task), Spec{Name: "rw", Mode: Write, Options: Options{Scheme: curatorRW}}); err == nil {
+		if l, err := NewLock(c.as(task), Spec{Name: "rw", Mode: Write, Scheme: curatorRW}); err == nil {
 			g, _ = l.Acquire(ctx)
 		}
 	})

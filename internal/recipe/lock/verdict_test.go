@@ -49,7 +49,7 @@ func TestCloseIsRelease(t *testing.T) {
 	must(must(lock.NewLock(w.Open(), pool)).Try(ctx))
 	for _, want := range []string{lock.Released, lock.Expired} {
 		c := w.Open()
-		must(must(lock.NewLock(c, lock.Spec{Name: "mutex", Options: lock.Options{Owner: `a "quoted" name`}})).Try(ctx))
+		must(must(lock.NewLock(c, lock.Spec{Name: "mutex", Owner: `a "quoted" name`})).Try(ctx))
 		must(must(lock.NewLock(c, pool)).Try(ctx))
 		must(must(lock.NewElection(c, lock.Candidacy{Name: "primary"})).Campaign(ctx))
 		if want == lock.Released {

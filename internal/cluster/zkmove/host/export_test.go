@@ -26,7 +26,7 @@ func exporter(t *testing.T, files ...string) *Host {
 	if _, err := backup.Write(&in, fsm.New().View(), 1, time.Time{}); err != nil {
 		t.Fatal(err)
 	}
-	h := &Host{Site: Site{ZooCfg: filepath.Join(dir, "zoo.cfg"), Work: filepath.Join(dir, "work")}, In: &in}
+	h := &Host{ZooCfg: filepath.Join(dir, "zoo.cfg"), Work: filepath.Join(dir, "work"), In: &in}
 	write(t, h.ZooCfg, "dataDir="+dir)
 	for _, name := range files {
 		write(t, filepath.Join(dir, "version-2", name), "data")

@@ -50,7 +50,7 @@ func TestRecordRefusesOlderRuns(t *testing.T) {
 }
 
 func TestNewVolumeIsEmpty(t *testing.T) {
-	h := &Host{Site: Site{CoordDir: t.TempDir()}}
+	h := &Host{CoordDir: t.TempDir()}
 	for _, name := range []string{"lost+found/1", "aquota.user", ".snapshot/1", ".move/origin", "standby"} {
 		write(t, filepath.Join(h.CoordDir, name), "7\n")
 	}

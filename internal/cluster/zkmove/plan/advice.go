@@ -40,7 +40,7 @@ type Verdict struct {
 
 // succeed ends the run. next may be empty.
 func (d *decider) succeed(text string, next Command) *Decision {
-	v := &Verdict{OK: true, Advice: Advice{Why: text, Next: next}}
+	v := &Verdict{OK: true, Why: text, Next: next}
 	if d.down != 0 && next == "" {
 		v.Or = "when " + d.names(d.down) + " is back, run: $0 " + string(d.settling())
 	}

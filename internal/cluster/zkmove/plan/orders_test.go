@@ -38,7 +38,7 @@ func beginnings() map[string]state {
 		s.settleAll()
 		return s
 	}
-	cluster := volume{data: data{at: 3}, cluster: 3}
+	cluster := volume{at: 3, cluster: 3}
 	return map[string]state{
 		"new": with(func(_ int, m *machine) { m.zkRuns = true }),
 		"old standby": with(func(_ int, m *machine) {
