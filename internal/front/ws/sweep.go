@@ -17,6 +17,10 @@ import (
 // forever is later than any time.
 const forever = math.MaxInt64
 
+// crossingTime is how long a member that stops keeps an idle connection after its Goaway. A write
+// that the client has sent meanwhile would otherwise have an unknown outcome.
+const crossingTime = 100 * time.Millisecond
+
 // sweepInterval is the interval of the sweep.
 func (s *Server) sweepInterval() time.Duration {
 	return max(min(s.limits.Bookmark, s.limits.RequestTimeout/4, s.limits.DrainTimeout/4, time.Second), 20*time.Millisecond)
@@ -37,6 +41,7 @@ func (s *Server) sweep(stop <-chan struct{}) {
 			draining = nil
 		case <-ending:
 			ending = nil
+			tick.Reset(min(s.sweepInterval(), crossingTime))
 		case <-stop:
 			return
 		}
@@ -71,6 +76,7 @@ type schedule struct {
 	slot       int
 	sentGoaway bool          // because the member drains
 	sentAway   bool          // because the member is stale
+	quietBy    time.Duration // when the requests that have crossed sentGoaway should have arrived
 	endBy      time.Duration // when requests in progress no longer delay the end; 0 while the server isn't ending
 	pinged     time.Duration
 }
@@ -103,13 +109,13 @@ func (c *conn) sendDue(now time.Duration, draining, stopping bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if draining && !x.sentGoaway {
-		x.sentGoaway = true
+		x.sentGoaway, x.quietBy = true, now+crossingTime
 		c.queueFrameLocked(&frame.Goaway{Reason: "draining", Endpoints: c.s.endpoints})
 	}
 	if stopping && x.endBy == 0 {
 		x.endBy = now + c.s.limits.DrainTimeout/2
 	}
-	if stopping && (c.requests.count == 0 || now > x.endBy) {
+	if idle := c.requests.count == 0 && now >= x.quietBy; stopping && (idle || now > x.endBy) {
 		c.endLocked(ending{code: websocket.CloseGoingAway, text: "draining"})
 	}
 	if silence := c.session.silence(); now-c.session.LastHeard() >= silence {
