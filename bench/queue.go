@@ -237,13 +237,12 @@ func (b *bench) startCurator(near, far string) (*curator, error) {
 		return nil, err
 	}
 	b.noteVersion("Curator", "dpkg-query", "--show", "libcurator-recipes-java")
-	var classes strings.Builder
-	classes.WriteString(zookeeperClasses)
+	classes := zookeeperClasses
 	for _, name := range []string{"curator-client", "curator-framework", "curator-recipes", "guava"} {
-		classes.WriteString(":" + jars + name + ".jar")
+		classes += ":" + jars + name + ".jar"
 	}
 	// Curator logs an error for each job that the end of a round interrupts.
-	cmd := exec.Command("java", "-cp", classes.String(), "-Dorg.slf4j.simpleLogger.defaultLogLevel=off", "testdata/CuratorQueue.java", near, far)
+	cmd := exec.Command("java", "-cp", classes, "-Dorg.slf4j.simpleLogger.defaultLogLevel=off", "testdata/CuratorQueue.java", near, far)
 	cmd.Stderr = os.Stderr
 	in, err := cmd.StdinPipe()
 	if err != nil {

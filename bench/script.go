@@ -45,15 +45,14 @@ type script struct {
 
 // start runs the load. The leader is its first endpoint.
 func (l language) start(s *server, mode string, count int) (*script, error) {
-	var endpoints strings.Builder
-	endpoints.WriteString("http://" + s.service().addr)
+	endpoints := "http://" + s.service().addr
 	for _, m := range s.members {
 		if m != s.system {
-			endpoints.WriteString(",http://" + m.(*service).addr)
+			endpoints += ",http://" + m.(*service).addr
 		}
 	}
 
-	return startScript(l.command(endpoints.String(), mode, count), count)
+	return startScript(l.command(endpoints, mode, count), count)
 }
 
 func (l language) command(endpoints, mode string, count int) *exec.Cmd {

@@ -70,12 +70,11 @@ syncLimit=60
 `
 
 func (z *sizedZooKeeper) start(l *large, i int) error {
-	var config strings.Builder
-	config.WriteString(ensembleOfOne)
+	config := ensembleOfOne
 	for n, role := range []string{"participant", "observer"} {
-		config.WriteString(fmt.Sprintf("server.%d=%s:%d:%s\n", n+1, loopback(l.ports[n].peer), l.ports[n].second, role))
+		config += fmt.Sprintf("server.%d=%s:%d:%s\n", n+1, loopback(l.ports[n].peer), l.ports[n].second, role)
 	}
-	cmd, err := configureZooKeeper(l.dirs[i], i, l.ports[i].client, config.String(), fmt.Sprintf("-Xmx%dm", z.heap>>20), "-XX:+PrintClassHistogram")
+	cmd, err := configureZooKeeper(l.dirs[i], i, l.ports[i].client, config, fmt.Sprintf("-Xmx%dm", z.heap>>20), "-XX:+PrintClassHistogram")
 	if err != nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package op
 
 import (
 	"strconv"
-	"strings"
 	"time"
 )
 
@@ -82,13 +81,13 @@ const (
 
 // String returns the letters and order of ZooKeeper's shell: "cdrwa" for all permissions.
 func (p Perm) String() string {
-	var s strings.Builder
+	s := ""
 	for i, perm := range [...]Perm{Make, Remove, Read, Write, Admin} {
 		if p&perm != 0 {
-			s.WriteString("cdrwa"[i : i+1])
+			s += "cdrwa"[i : i+1]
 		}
 	}
-	return s.String()
+	return s
 }
 
 // Identity is an identity that a caller has proven under a scheme: ("digest", "ann:hash"), ("ip", "10.0.0.5"),

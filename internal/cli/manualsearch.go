@@ -39,12 +39,11 @@ func listMatches(words []string) string {
 		return ""
 	}
 
-	var list strings.Builder
-	list.WriteString("these sections match your search best:")
+	list := "these sections match your search best:"
 	for _, m := range matches[:min(len(matches), maxMatches)] {
-		list.WriteString("\n  coord manual " + m.args)
+		list += "\n  coord manual " + m.args
 	}
-	return list.String()
+	return list
 }
 
 // searchedSection is a passage of the manual. Its texts have the form that searchable returns.

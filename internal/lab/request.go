@@ -69,21 +69,20 @@ func (r *run) send(q request) (a answer) {
 
 // curl returns the request as a command. The shell variable with the member's name has its URL.
 func (q request) curl() string {
-	var s strings.Builder
-	s.WriteString("curl ")
+	s := "curl "
 	if q.method != http.MethodGet {
-		s.WriteString("-X " + q.method + " ")
+		s += "-X " + q.method + " "
 	}
-	s.WriteString("$" + q.member + quote(q.path))
+	s += "$" + q.member + quote(q.path)
 	if strings.HasPrefix(q.body, "@") { // -d would read a file
-		s.WriteString(" --data-raw " + quote(q.body))
+		s += " --data-raw " + quote(q.body)
 	} else if q.body != "" {
-		s.WriteString(" -d " + quote(q.body))
+		s += " -d " + quote(q.body)
 	}
 	for _, h := range q.headers {
-		s.WriteString(" \\\n  -H " + quote(h))
+		s += " \\\n  -H " + quote(h)
 	}
-	return s.String()
+	return s
 }
 
 var plainWord = regexp.MustCompile(`^[\w/.-]+$`)

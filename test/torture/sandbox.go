@@ -121,16 +121,15 @@ func layOutNetwork() error {
 	if err := syscall.Mount("torture", scratch, "tmpfs", 0, "mode=700"); err != nil {
 		return skip("couldn't mount a file system: " + err.Error())
 	}
-	var script strings.Builder
-	script.WriteString("ip link set lo up; ip link add switch type bridge; ip addr add " + clientsIP + "/24 dev switch; ip link set switch up")
+	script := "ip link set lo up; ip link add switch type bridge; ip addr add " + clientsIP + "/24 dev switch; ip link set switch up"
 	for n := 1; n <= *voters+1; n++ {
 		m := newMachine(n)
-		script.WriteString(fmt.Sprintf(`
+		script += fmt.Sprintf(`
 			ip netns add %[1]s; ip link add %[1]s type veth peer name eth0 netns %[1]s; ip link set %[1]s master switch up
 			nsenter %[2]s sh -ec 'ip link set lo up; ip addr add %[3]s/24 dev eth0; ip link set eth0 address %[4]s up'`,
-			m.Name, m.namespace(), m.IP, station(byte(n))))
+			m.Name, m.namespace(), m.IP, station(byte(n)))
 	}
-	if out, err := exec.Command("sh", "-ec", script.String()).CombinedOutput(); err != nil {
+	if out, err := exec.Command("sh", "-ec", script).CombinedOutput(); err != nil {
 		return skip("couldn't create the network: " + string(bytes.TrimSpace(out)))
 	}
 	return nil

@@ -29,12 +29,11 @@ func raiseToBusiest(ctx context.Context, a *command.Invocation, accounts ...spec
 	}
 	wg.Wait()
 
-	var whose strings.Builder
-	whose.WriteString("the busiest endpoint")
+	whose := "the busiest endpoint"
 	byName := func(x spec.Account, name string) int { return strings.Compare(x.Name, name) }
 	for i, l := range lists {
 		if errs[i] != nil {
-			whose.WriteString("; unknown at " + endpoints[i])
+			whose += "; unknown at " + endpoints[i]
 			continue
 		}
 		for _, x := range accounts {
@@ -44,7 +43,7 @@ func raiseToBusiest(ctx context.Context, a *command.Invocation, accounts ...spec
 			}
 		}
 	}
-	return whose.String()
+	return whose
 }
 
 // useCells returns the columns of "accounts ls" that show the use.

@@ -149,14 +149,13 @@ func faultTolerance(ms *spec.Members) string {
 }
 
 func changeProgress(ms *spec.Members) string {
-	var text strings.Builder
-	text.WriteString("waiting for " + ms.WaitingFor)
+	text := "waiting for " + ms.WaitingFor
 	for _, m := range ms.Members {
 		if m.CopySize >= 1<<20 && m.Role != m.Target {
-			text.WriteString(fmt.Sprintf(": copied %d%% of %d MiB", 10*m.Copied/m.CopySize*10, m.CopySize>>20))
+			text += fmt.Sprintf(": copied %d%% of %d MiB", 10*m.Copied/m.CopySize*10, m.CopySize>>20)
 		}
 	}
-	return text.String()
+	return text
 }
 
 func addMember(g *command.Globals) *cobra.Command {

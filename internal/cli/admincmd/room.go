@@ -139,13 +139,12 @@ func unitSettings(ctx context.Context, unit string) map[string]string {
 	}
 
 	// The last assignment wins, and files override Environment.
-	var lines strings.Builder
-	lines.WriteString(strings.ReplaceAll(values["Environment"], " ", "\n"))
+	lines := strings.ReplaceAll(values["Environment"], " ", "\n")
 	for _, name := range files {
 		text, _ := os.ReadFile(name) // it may be only for root, as whom move.sh runs
-		lines.WriteString("\n" + string(text))
+		lines += "\n" + string(text)
 	}
-	for _, v := range variable.FindAllStringSubmatch(lines.String(), -1) {
+	for _, v := range variable.FindAllStringSubmatch(lines, -1) {
 		values[v[1]] = v[2]
 	}
 	return values

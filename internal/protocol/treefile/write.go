@@ -229,12 +229,11 @@ func yamlNode(name string, fields []field) string {
 	if onlyData(fields) {
 		return key + ":" + yamlValue(fields[0].value, "  ")
 	}
-	var text strings.Builder
-	text.WriteString(key + ":\n")
+	text := key + ":\n"
 	for _, f := range fields {
-		text.WriteString("  " + f.name + ":" + yamlValue(f.value, "    "))
+		text += "  " + f.name + ":" + yamlValue(f.value, "    ")
 	}
-	return text.String()
+	return text
 }
 
 // yamlValue returns what follows the colon of a key. indent begins each further line.

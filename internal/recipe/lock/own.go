@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/internal/recipe"
@@ -251,15 +250,14 @@ func (l *waitQueue) minHoldToken(ctx context.Context) (op.Zxid, error) {
 // notHeldBySession returns the error for a session that doesn't hold the lock. If it held the lock recently, the error
 // includes the reason for the loss.
 func (l *waitQueue) notHeldBySession(ctx context.Context, name string, token op.Zxid) error {
-	var detail strings.Builder
-	detail.WriteString(fmt.Sprintf("%s doesn't hold %s", l.conn.Session(), name))
+	detail := fmt.Sprintf("%s doesn't hold %s", l.conn.Session(), name)
 	i := &Info{Dir: l.dir}
 	i.readHistory(ctx, l.conn)
 	for _, t := range i.History {
 		if t.Session == l.conn.Session() && (token == 0 || token == t.Token) {
-			detail.WriteString(" any more: " + t.end())
+			detail += " any more: " + t.end()
 			break
 		}
 	}
-	return &op.Error{Code: op.NotHolder, Outcome: op.Decided, Detail: detail.String()}
+	return &op.Error{Code: op.NotHolder, Outcome: op.Decided, Detail: detail}
 }

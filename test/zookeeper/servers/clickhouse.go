@@ -32,16 +32,16 @@ const clickHouseConfig = `<yandex>
 func ClickHouse(t testing.TB, connect string) *Cluster {
 	t.Helper()
 	port := func(addr string) string { return addr[strings.IndexByte(addr, ':')+1:] }
-	var nodes strings.Builder
+	nodes := ""
 	for addr := range strings.SplitSeq(connect, ",") {
-		nodes.WriteString("<node><host>127.0.0.1</host><port>" + port(addr) + "</port></node>")
+		nodes += "<node><host>127.0.0.1</host><port>" + port(addr) + "</port></node>"
 	}
 	c := newCluster(t, Options{Members: 2}, "clickhouse")
 	for _, m := range c.Members {
 		m.HTTP = m.Addr
 		file := filepath.Join(m.Dir, "config.xml")
 		must(t, os.Mkdir(m.Dir, 0o700))
-		must(t, os.WriteFile(file, fmt.Appendf(nil, clickHouseConfig, testenv.FreePort(t), port(m.HTTP), port(m.Peer), m.Dir, nodes.String()), 0o600))
+		must(t, os.WriteFile(file, fmt.Appendf(nil, clickHouseConfig, testenv.FreePort(t), port(m.HTTP), port(m.Peer), m.Dir, nodes), 0o600))
 		m.Args = []string{"/usr/sbin/clickhouse-server", "--config-file", file}
 		m.ready = func() bool { return m.answers("/ping") }
 	}
