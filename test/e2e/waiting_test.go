@@ -75,3 +75,13 @@ func TestWaitOutlivesOutage(t *testing.T) {
 		}
 	}
 }
+
+// TestAdviceWithoutMajority: a member has responded, so the advice must not be to start a service.
+func TestAdviceWithoutMajority(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	c := startCluster(t, 3)
+	c.members[1].kill()
+	c.members[2].kill()
+	c.command("once", "report", "--every", "24h", "--timeout", "20s", "--", "true").says(125, "no_leader", "with coord status")
+}

@@ -65,5 +65,5 @@ func Reason(err error) string {
 	if errors.Is(err, endpoint.Foreign) { // the client has chosen these codes, and the cluster may be well
 		text = strings.NewReplacer(op.NoQuorum.String()+": ", "", op.NoMember.String()+": ", "").Replace(text)
 	}
-	return strings.NewReplacer("\n", " ", context.DeadlineExceeded.Error(), "gave up when --timeout was over").Replace(text)
+	return strings.NewReplacer("\n", "; ", context.DeadlineExceeded.Error(), "gave up when --timeout was over").Replace(text)
 }

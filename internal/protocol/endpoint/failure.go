@@ -20,6 +20,7 @@ const (
 	Unreachable     Failure = "unreachable" // nothing listens, or the name doesn't resolve
 	Timeout         Failure = "timeout"     // the process is frozen, or packets are lost
 	Starting        Failure = "starting"    // the member loads its data, or waits for the others; FailureOf never returns it
+	NoLeader        Failure = "no_leader"
 	NoSocket        Failure = "socket"
 	Unauthenticated Failure = "unauthenticated"
 	HostName        Failure = "host_name"
@@ -57,6 +58,8 @@ func (f Failure) Advice() string {
 		return "a proxy or another server has answered: does --endpoints lack a prefix, as in http://HOST:PORT/coord? Does the proxy reach a member?"
 	case Starting:
 		return "start the members that it waits for, or wait until it has loaded its data; its log has the details"
+	case NoLeader:
+		return "bring a majority of the members back; see which are missing with coord status"
 	case Limit:
 		return "raise the limit that the error names, or run this command from another address"
 	case AccountLimit:
@@ -107,6 +110,8 @@ func FailureOf(err error) Failure {
 		return Limit
 	case errors.Is(err, &op.Error{Code: op.NoSpace}):
 		return Full
+	case errors.Is(err, &op.Error{Code: op.NoLeader}):
+		return NoLeader
 	case notTLS, errors.Is(err, http.ErrSchemeMismatch):
 		return NoTLS
 	case network != nil && network.Op == "remote error": // an alert of TLS

@@ -106,6 +106,8 @@ func withoutAnswer(why endpoint.Failure) string {
 		return "a member runs, but refuses this client because of a limit"
 	case why == endpoint.Starting:
 		return "a member runs, but is still starting"
+	case why == endpoint.NoLeader:
+		return "a member runs, but has no leader"
 	case why == endpoint.TooOld:
 		return "a member runs, but its release is too old for this command"
 	case why.Runs():
