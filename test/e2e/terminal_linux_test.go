@@ -60,7 +60,7 @@ var waitingRows = []terminalRow{
 	{name: "acquire", before: "locks acquire NAME --ttl 2m", command: "coord locks acquire NAME --wait 5m", stopped: "nonzero"},
 	{name: "barriers wait", before: "barriers close NAME", command: "coord barriers wait NAME", stopped: "nonzero"},
 	{name: "latches wait", before: "latches set NAME 1", command: "coord latches wait NAME", stopped: "nonzero"},
-	{name: "watch", command: "coord watch /NAME --once", stopped: "any"},
+	{name: "watch", command: "coord watch /NAME --once", stopped: "nonzero"},
 }
 
 // terminalEvent is what happens to a running command.
@@ -338,7 +338,7 @@ func playWaiter(t *testing.T, c *cluster, row terminalRow, event terminalEvent, 
 	if next != "" {
 		next = cmp.Or(row.stopped, next)
 	}
-	if next == "any" || (next == "nonzero" && s.await("next") != "0") {
+	if next == "nonzero" && s.await("next") != "0" {
 		next = s.await("next")
 	}
 	s.checkSequel(next, event.hangUp)
