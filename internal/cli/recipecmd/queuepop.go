@@ -44,8 +44,8 @@ available again at once, and the attempt doesn't count.
 With --keep, the command is a worker: it receives one item after the other, also after failed jobs, lost sessions and
 outages. After SIGINT or SIGTERM, it takes no new item, forwards the signal to the running programs, waits for them and
 exits with 0, or with 130 after SIGINT at a terminal. With --drain, the programs first get that time to finish; a
-second signal ends it. Then they get SIGTERM, and SIGKILL after --grace. The worker fails only if it may not use the
-queue, or can't start the program.
+second signal ends it. Then they get SIGTERM, and SIGKILL after --grace. The worker fails only if it gets no session at
+its start, may not use the queue, or can't start the program.
 ` + fmt.Sprintf(command.WrapperEnv, "the item") + `
   COORD_QUEUE           the name of the queue
   COORD_ITEM            the id of the item; ids come again after coord queues rm
