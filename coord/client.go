@@ -58,6 +58,9 @@ func Dial(ctx context.Context, opts ...Option) (*Client, error) {
 	return c, nil
 }
 
+// withdrawTime is how long Client.Close, which has no context, lets waiters leave their lines.
+const withdrawTime = 500 * time.Millisecond
+
 // Close closes the connections of the Client and its sessions, and returns when their goroutines have ended. Sessions
 // that are still open expire after their timeout; Shutdown ends them at once. Waiting calls return ErrClosed.
 // A Shutdown or Session.Close that waits for functions gets up to 4 s to finish.
@@ -70,8 +73,12 @@ func (c *Client) Close() error {
 	c.closed = true
 	c.mu.Unlock()
 
-	// All refuse requests before one ends, because that may cut short a job of another.
 	abandoned := slices.DeleteFunc(slices.Clone(sessions), func(s *Session) bool { return s.e.isStopping() })
+	soon, cancel := context.WithTimeout(context.Background(), withdrawTime)
+	defer cancel()
+	withdrawWaiters(soon, abandoned)
+
+	// All refuse requests before one ends, because that may cut short a job of another.
 	for _, s := range abandoned {
 		s.e.refuseRequests()
 	}

@@ -23,9 +23,11 @@ func stopFunctions(ctx context.Context, sessions ...*Session) (closed func()) {
 		return closed
 	}
 
-	// First, so that a job which is cut short can't be acknowledged.
 	ctx, cancel := background.Graced(ctx)
 	defer cancel()
+	withdrawWaiters(ctx, sessions)
+
+	// Before the functions are stopped, so that a job which is cut short can't be acknowledged.
 	var drains []<-chan struct{}
 	for _, s := range sessions {
 		_ = background.Wait(ctx, s.Conn()) // if ctx has ended, closeSession reports it
@@ -48,6 +50,20 @@ func stopFunctions(ctx context.Context, sessions ...*Session) (closed func()) {
 		}
 	}
 	return closed
+}
+
+// withdrawWaiters lets the sessions that may be kept for a function leave the lines in which they
+// wait. If ctx ends first, a waiter's node can stay until its session ends.
+func withdrawWaiters(ctx context.Context, sessions []*Session) {
+	var leaving []*Session
+	for _, s := range sessions {
+		if background.Withdraw(s.Conn()) {
+			leaving = append(leaving, s)
+		}
+	}
+	for _, s := range leaving {
+		_ = background.Wait(ctx, s.Conn())
+	}
 }
 
 // keepForFunctions reports whether a function still runs under one of the session's locks, terms,

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/barrier"
 	"github.com/coord-kv/coord/coord/coordtest"
 	"github.com/coord-kv/coord/coord/election"
 	"github.com/coord-kv/coord/coord/lock"
@@ -64,6 +65,12 @@ func TestCloseInsideDo(t *testing.T) {
 	})
 }
 
+var closes = map[string]func(context.Context, *coord.Client, *coord.Session) error{
+	"Session.Close": func(ctx context.Context, _ *coord.Client, s *coord.Session) error { return s.Close(ctx) },
+	"Shutdown":      func(ctx context.Context, c *coord.Client, _ *coord.Session) error { return c.Shutdown(ctx) },
+	"Client.Close":  func(_ context.Context, c *coord.Client, _ *coord.Session) error { return c.Close() },
+}
+
 // A function that outlasts the close keeps its grant, also through a restart of its member.
 func TestCloseKeepsGrantOfFunction(t *testing.T) {
 	recipes := map[string]func(context.Context, *coord.Session, func()) error{
@@ -76,11 +83,6 @@ func TestCloseKeepsGrantOfFunction(t *testing.T) {
 		"run": func(ctx context.Context, s *coord.Session, f func()) error {
 			return once.New(s, "x", time.Hour).Do(ctx, func(context.Context) error { f(); return nil })
 		},
-	}
-	closes := map[string]func(context.Context, *coord.Client, *coord.Session) error{
-		"Session.Close": func(ctx context.Context, _ *coord.Client, s *coord.Session) error { return s.Close(ctx) },
-		"Shutdown":      func(ctx context.Context, c *coord.Client, _ *coord.Session) error { return c.Shutdown(ctx) },
-		"Client.Close":  func(_ context.Context, c *coord.Client, _ *coord.Session) error { return c.Close() },
 	}
 
 	for grant, do := range recipes {
@@ -135,6 +137,58 @@ func TestCloseEndsWaitsOfFunction(t *testing.T) {
 			return nil
 		})
 	})
+}
+
+// A session that stays for a function must not get a turn in the lines where it was waiting.
+func TestKeptSessionLeavesItsLines(t *testing.T) {
+	for how, end := range closes {
+		t.Run(how, func(t *testing.T) {
+			bubble(t, 1, func(t *testing.T, cluster *coordtest.Cluster) {
+				ctx, c := t.Context(), cluster.Client(t)
+				s, other := ok(c.Session(ctx))(t), ok(cluster.Client(t).Session(ctx))(t)
+				held := ok(lock.New(other, "busy").Lock(ctx))(t)
+				term := ok(election.New(other, "led").Campaign(ctx))(t)
+
+				waits := []func() error{
+					func() error { return errOf(lock.New(s, "busy").Lock(ctx)) },
+					func() error { return errOf(election.New(s, "led").Campaign(ctx)) },
+					func() error { return errOf(queue.New(s, "empty").Receive(ctx)) },
+					func() error { return barrier.NewDouble(s, "pair", 2).Enter(ctx) },
+				}
+				errs := make(chan error, len(waits))
+				for _, wait := range waits {
+					go func() { errs <- wait() }()
+				}
+				time.Sleep(time.Second)
+
+				lock.New(s, "x").Do(ctx, func(context.Context, coord.Token) error {
+					if err := end(ctx, c, s); err != nil {
+						t.Errorf("%s = %v", how, err)
+					}
+					for range waits {
+						if err := <-errs; !errors.Is(err, coord.ErrClosed) {
+							t.Errorf("a wait has ended with %v, want ErrClosed", err)
+						}
+					}
+					if err := errors.Join(held.Unlock(ctx), term.Resign(ctx)); err != nil {
+						t.Fatal(err)
+					}
+
+					soon, cancel := context.WithTimeout(ctx, time.Second)
+					defer cancel()
+					ok(lock.New(other, "busy").Lock(soon))(t)
+					ok(election.New(other, "led").Campaign(soon))(t)
+					if err := barrier.NewDouble(other, "pair", 2).Enter(soon); !errors.Is(err, context.DeadlineExceeded) {
+						t.Errorf("Enter = %v, want to wait in vain for a second participant", err)
+					}
+					if _, err := lock.New(other, "x").TryLock(ctx); !errors.Is(err, lock.ErrHeld) {
+						t.Errorf("TryLock of the function's lock = %v, want ErrHeld", err)
+					}
+					return nil
+				})
+			})
+		})
+	}
 }
 
 // The item of a job that outlasts Shutdown is free, so that an exit costs it no attempt.

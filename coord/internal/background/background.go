@@ -55,7 +55,10 @@ func Obtain[T any](
 		if err := Wait(ctx, c); err != nil {
 			return none, fmt.Errorf("%w: %w", op.Errorf(op.Timeout, "not done, because an earlier call is still in progress"), err)
 		}
-		return get(recipe.WantedUntil(ctx, ctx))
+		if undo == nil { // it acquires nothing
+			return get(recipe.WantedUntil(ctx, ctx))
+		}
+		return unlessWithdrawn(ctx, c, get, undo)
 	}, undo)
 }
 
@@ -158,7 +161,9 @@ type abandonedKey struct{}
 
 // Track returns the context for a new Client or Session. The Context of its Conn must be derived from it.
 func Track(ctx context.Context) context.Context {
-	ctx = context.WithValue(ctx, workKey{}, &Work{kept: make(chan struct{})})
+	w := &Work{kept: make(chan struct{})}
+	w.wanted, w.withdraw = context.WithCancel(context.Background())
+	ctx = context.WithValue(ctx, workKey{}, w)
 	return context.WithValue(ctx, abandonedKey{}, new(abandoned))
 }
 

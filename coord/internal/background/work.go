@@ -23,6 +23,10 @@ type Work struct {
 	holders int           // those of the functions that don't work on an item
 	kept    chan struct{} // closed when Keep has postponed the session's end
 	end     func()        // the postponed end
+
+	wanted       context.Context // ends with Withdraw
+	withdraw     context.CancelFunc
+	acquisitions sync.WaitGroup // in progress
 }
 
 type workKey struct{}
