@@ -331,6 +331,18 @@ func TestUndoAfterTwoDeletions(t *testing.T) {
 		ADVICE => /fences/db  "41"`)
 }
 
+// TestJobsWorkIsNoMistake: each run deletes nodes of its own, which nobody should bring back.
+func TestJobsWorkIsNoMistake(t *testing.T) {
+	testenv.NeedProcesses(t)
+	testenv.NeedPrograms(t, "true")
+	playUndo(t, `
+		once report --every 24h -- true
+		history /once -R => deleted +/once/report/deadline.*created +/once +-\nexit 0
+		rm /once/report/period
+		once report --every 24h -- true
+		history /once -R => \nto bring back 1 node [^\n]*coord undo /once/report/period --deleted \d+\nexit 0`)
+}
+
 func TestUndoWarnsOfRepeatedIDs(t *testing.T) {
 	playUndo(t, `
 		set /queues x

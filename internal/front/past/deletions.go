@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/coord-kv/coord/internal/protocol/history"
+	"github.com/coord-kv/coord/internal/recipe/once"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -160,7 +161,7 @@ func (r *Reader) runs(ctx context.Context, path string, upTo op.Zxid, limit int)
 		dir := topLevel(x.Path)
 		near := func(o *run) bool { return op.Within(o.top, dir) }
 		open = slices.DeleteFunc(open, func(o *run) bool { return near(o) && o.endsAt(x) })
-		if x.Type != op.Deleted {
+		if x.Type != op.Deleted || (once.IsTransient(x.Path) && !x.Recursive) {
 			return true
 		}
 		if i := slices.IndexFunc(open, func(o *run) bool { return near(o) && o.author == authorOf(x) }); i >= 0 {

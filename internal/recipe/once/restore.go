@@ -19,6 +19,12 @@ const (
 	clockNode    = "clock" // exists only within a transaction
 )
 
+// IsTransient reports whether path is a node that each run creates and deletes by itself.
+func IsTransient(path string) bool {
+	name := op.Base(path)
+	return (name == DeadlineNode || name == clockNode) && op.Parent(op.Parent(path)) == Dir
+}
+
 // Resume begins a deleted period again, without a run. period is its node, with the time that is left as its TTL. last is the deleted
 // record, which comes back too, or nil. The error is node_exists if the job has been started since.
 //
