@@ -421,9 +421,11 @@ func (s *service) watch(l *fakeLink, f *frame.Watch, o op.Op) {
 	s.deliver(w)
 }
 
+// watchesAt leaves out closed connections. serve removes their watches only when it is scheduled,
+// which could free the room between two requests of one message.
 func (s *service) watchesAt(addr string) (n int) {
 	for _, w := range s.watches {
-		if w.l.addr == addr {
+		if w.l.addr == addr && !w.l.isGone() {
 			n++
 		}
 	}
