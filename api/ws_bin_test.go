@@ -422,21 +422,28 @@ func TestWebSocketDrain(t *testing.T) {
 
 // Without a response, a client that has no session couldn't tell whether its write was applied.
 func TestWebSocketRequestCrossesGoaway(t *testing.T) {
-	inBubble(t, Limits{}, func(f *bubble) {
-		b := f.wsDial(frame.Subprotocol)
-		b.open()
-		go f.stop()
-		next[*frame.Goaway](b)
+	for name, stop := range map[string]func(*bubble){
+		"shutdown":                       func(f *bubble) { f.stop() },
+		"stop is noticed before a drain": func(f *bubble) { f.s.ws.Stop() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, Limits{}, func(f *bubble) {
+				b := f.wsDial(frame.Subprotocol)
+				b.open()
+				go stop(f)
+				next[*frame.Goaway](b)
 
-		time.Sleep(50 * time.Millisecond) // the write is on its way
-		b.send(&frame.Write{ID: 2, Seq: 1, Op: put("/a", "1")})
-		if r := next[*frame.Reply](b); r.Result.Err != nil {
-			t.Errorf("the write has failed: %v", r.Result.Err)
-		}
-		if code := b.closed(); code != websocket.CloseGoingAway {
-			t.Errorf("closed with %d", code)
-		}
-	})
+				time.Sleep(50 * time.Millisecond) // the write is on its way
+				b.send(&frame.Write{ID: 2, Seq: 1, Op: put("/a", "1")})
+				if r := next[*frame.Reply](b); r.Result.Err != nil {
+					t.Errorf("the write has failed: %v", r.Result.Err)
+				}
+				if code := b.closed(); code != websocket.CloseGoingAway {
+					t.Errorf("closed with %d", code)
+				}
+			})
+		})
+	}
 }
 
 // TestWebSocketMetrics: requests, connections, watches and events are counted with the transport ws.

@@ -40,7 +40,8 @@ func (s *Server) sweep(stop <-chan struct{}) {
 			// A closed channel would be ready for ever. From here on, nil means that it has happened.
 			draining = nil
 		case <-ending:
-			ending = nil
+			// The select may choose this case first, but Goaway must precede a connection's end.
+			draining, ending = nil, nil
 			tick.Reset(min(s.sweepInterval(), crossingTime))
 		case <-stop:
 			return
@@ -48,7 +49,7 @@ func (s *Server) sweep(stop <-chan struct{}) {
 		now := s.uptime()
 		by, wasCurrent := now, stale == nil
 		stale, changed = s.frontend.Stale()
-		if draining == nil || ending == nil || stale != nil {
+		if draining == nil || stale != nil {
 			// These concern all connections, not only those that are due.
 			by = forever
 		}
