@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
@@ -18,6 +19,7 @@ func TestWebSocketReadsAtOnce(t *testing.T) {
 		b.open()
 		b.send(&frame.Watch{ID: 2, Path: "/a"})
 		next[*frame.Watching](b)
+		synctest.Wait() // until that frame's sender is done, reads are queued, and may be overtaken
 		now := op.ReadOptions{Level: op.Eventual}
 		const reads = 300 // ten times as much as fits into one message
 		var all []frame.Frame
