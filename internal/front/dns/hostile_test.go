@@ -235,6 +235,26 @@ func TestTaken(t *testing.T) {
 	}
 }
 
+// The system selects a port for TCP without regard to UDP, where this test has taken 1 % of them.
+func TestPortZeroAvoidsUsedUDPPorts(t *testing.T) {
+	for range 280 {
+		other, err := net.ListenPacket("udp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer other.Close()
+	}
+
+	w := newWorld()
+	for range 1000 {
+		s, err := Listen("127.0.0.1:0", Config{Source: w})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.Close()
+	}
+}
+
 // FuzzQuery checks the response to arbitrary queries: it can be encoded, isn't too long for the transport, answers the
 // question, and has no record of another service.
 func FuzzQuery(f *testing.F) {

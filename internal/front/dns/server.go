@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"runtime/debug"
+	"strings"
 	"time"
 
 	"github.com/miekg/dns"
@@ -100,17 +101,25 @@ func Listen(addr string, cfg Config) (*Server, error) {
 // Sockets opens the two sockets of a server.
 type Sockets func(addr string) (tcp net.Listener, udp net.PacketConn, err error)
 
+// maxPortTries limits the search for a port: the one that is free for TCP may be in use for UDP.
+const maxPortTries = 10
+
 func openSockets(addr string) (net.Listener, net.PacketConn, error) {
-	tcp, err := net.Listen("tcp", addr)
-	if err != nil {
-		return nil, nil, err
-	}
-	udp, err := net.ListenPacket("udp", tcp.Addr().String())
-	if err != nil {
+	for try := 1; ; try++ {
+		tcp, err := net.Listen("tcp", addr)
+		if err != nil {
+			return nil, nil, err
+		}
+		udp, err := net.ListenPacket("udp", tcp.Addr().String())
+		if err == nil {
+			return tcp, udp, nil
+		}
+
 		tcp.Close()
-		return nil, nil, err
+		if !strings.HasSuffix(addr, ":0") || try == maxPortTries {
+			return nil, nil, err
+		}
 	}
-	return tcp, udp, nil
 }
 
 // Close closes a server that isn't running.
