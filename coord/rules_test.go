@@ -16,6 +16,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -526,6 +527,8 @@ func (r rule) run(x *trial, wire *tripwire, outageAt int, work func(cancel func(
 		}()
 		return r.use(ctx, x)
 	}()
+	// The client may still be sending. If that trips the wire, the pause must come before Resume.
+	synctest.Wait()
 	wire.left.Store(0)
 	if took := time.Since(start); took > deadline+grace {
 		x.Errorf("%s: it returned after %s", x.name, took)
