@@ -93,7 +93,11 @@ func need[T any](v T, err error) func(*team) T {
 // exhaustRate lasts for a quarter of an hour.
 func (x *team) exhaustRate() {
 	x.administer("/v1/accounts/shop?rate=1", "")
-	ops := strings.Repeat(`,{"op":"set","path":"/shop","data":""}`, 900)[1:]
+	x.spendWrites(900)
+}
+
+func (x *team) spendWrites(n int) {
+	ops := strings.Repeat(`,{"op":"set","path":"/shop","data":""}`, n)[1:]
 	x.must("use up the rate", x.call(x.Context(), nil, "POST", "/v1/txn", `{"ops":[`+ops+`]}`))
 }
 
@@ -281,11 +285,15 @@ func TestRateSparesShortDeadlines(t *testing.T) {
 	inTeam(t, func(x *team) {
 		s, name := x.session(), x.name("locks")
 		x.administer("/v1/accounts/shop?rate=100", "")
-		for range 100 {
-			ctx, cancel := context.WithTimeout(x.Context(), time.Millisecond)
-			held := need(lock.New(s, name).Lock(ctx))(x)
-			cancel()
-			x.must("Unlock", held.Unlock(x.Context()))
+
+		// The rate allows the next write in 10 ms. The client's pauses are random, and grow with each
+		// refusal, so in a longer shortage one of them could outlast the grace period.
+		x.spendWrites(100)
+
+		ctx, cancel := context.WithTimeout(x.Context(), time.Millisecond)
+		defer cancel()
+		if _, err := lock.New(s, name).Lock(ctx); err != nil {
+			t.Errorf("Lock got %v, want the free lock", err)
 		}
 	})
 }
