@@ -17,9 +17,10 @@ func (f *Frontend) Stale() (why *op.Error, changed <-chan struct{}) {
 	return f.member.Stale()
 }
 
-// AwaitOutage returns when the member drains, when it becomes stale after the call, or when ctx ends.
-func (f *Frontend) AwaitOutage(ctx context.Context) {
-	for wasCurrent := false; ; {
+// AwaitOutage returns when the member drains, when it becomes stale, or when ctx ends. The caller
+// passes what Stale said when it began to serve, so that no outage is missed before this call.
+func (f *Frontend) AwaitOutage(ctx context.Context, staleBefore *op.Error) {
+	for wasCurrent := staleBefore == nil; ; {
 		why, changed := f.Stale()
 		if why != nil && wasCurrent {
 			return
