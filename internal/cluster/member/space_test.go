@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/op"
@@ -67,6 +68,12 @@ func TestNewWorkLeavesReserve(t *testing.T) {
 		x.cfg.Replica.MinFreeSpace = mark
 		x.cfg.Disk.FS.(*vfs.Mem).SetFree(volume)
 		c.start()
+		// A disk in memory can be full before the first tick, in which the member measures it.
+		c.until("it has measured its disk", func() bool {
+			members := x.Status().Plan.Members
+			return len(members) == 1 && members[0].Free != replica.UnknownSpace
+		})
+
 		for i := 0; ; i++ {
 			r := x.Do(t.Context(), &op.Request{Op: &op.Create{Path: fmt.Sprint("/n", i), Data: make([]byte, 200_000)}})
 			if r.Err != nil && (r.Err.Code != op.NoSpace || i == 0) {
