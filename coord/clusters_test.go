@@ -79,7 +79,7 @@ func (x *twoClusters) client(hosts string, opts ...coord.Option) *coord.Client {
 
 	opts = append(opts, coord.WithDialer(x.dial), coord.WithLogger(log))
 	for host := range strings.FieldsSeq(hosts) {
-		opts = append(opts, coord.WithEndpoints(host+".localhost"))
+		opts = append(opts, coord.WithEndpoints("http://"+host+".localhost"))
 	}
 	c, err := coord.New(opts...)
 	if err != nil {

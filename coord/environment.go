@@ -17,7 +17,7 @@ import (
 
 // WithEnvironment takes credentials and TLS files from the environment variables of the command coord:
 //
-//   - COORD_TOKEN, or else COORD_TOKEN_FILE, as with WithToken and WithTokenFile
+//   - COORD_TOKEN or COORD_TOKEN_FILE, as with WithToken and WithTokenFile. Two different tokens are an error
 //   - COORD_USER and COORD_PASSWORD, as with WithBasicAuth
 //   - COORD_TLS_DIR, COORD_CACERT, COORD_CERT and COORD_CERT_KEY. Each connection reads the certificate again
 //
@@ -73,6 +73,8 @@ func (c *config) credentialsFromEnvironment(caller outer.Caller) error {
 	if caller.Token != "" || caller.TokenFile != "" {
 		token, file = caller.Token, caller.TokenFile
 		err = nil
+	} else if err := outer.CheckTokenVariables(); err != nil {
+		return err
 	}
 
 	switch {

@@ -38,7 +38,11 @@ func TestEnvironment(t *testing.T) {
 	}{
 		{nil, []Option{env}, ""},
 		{[]string{"COORD_TOKEN=" + token, "COORD_CACERT=missing"}, nil, ""},
-		{[]string{"COORD_TOKEN=" + token + "\n", "COORD_TOKEN_FILE=" + file}, []Option{env}, "Bearer " + token},
+		{[]string{"COORD_TOKEN=" + token + "\n", "COORD_TOKEN_FILE=missing"}, []Option{env}, "Bearer " + token},
+		{[]string{"COORD_TOKEN=" + token, "COORD_TOKEN_FILE=" + file}, []Option{env}, "COORD_TOKEN and COORD_TOKEN_FILE have different tokens"},
+		{[]string{"COORD_TOKEN=" + token, "COORD_TOKEN_FILE=" + file}, []Option{env, WithToken("own")}, "Bearer own"},
+		{nil, []Option{WithBasicAuth("ann", "x"), WithEndpoints("localhost", "n1")}, "couldn't use the endpoints: with credentials, the endpoint n1 needs"},
+		{nil, []Option{WithToken("own"), WithEndpoints("n1"), WithTLS(&tls.Config{})}, "Bearer own"},
 		{[]string{"COORD_TOKEN_FILE=" + file}, []Option{env}, "Bearer from-file"},
 		{[]string{"COORD_USER=ann", "COORD_PASSWORD=x"}, []Option{env}, "Basic YW5uOng="},
 		{[]string{"COORD_TOKEN=" + token}, []Option{WithToken("own"), env}, "Bearer own"},

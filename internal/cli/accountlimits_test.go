@@ -23,7 +23,7 @@ func (d *drill) runFor(limit time.Duration, line string, opts ...coord.Option) r
 // fillShop returns the token of an account that has sessions, and a connection at each member.
 func (d *drill) fillShop() coord.Option {
 	token := coord.WithToken(d.addBusyShop())
-	for _, endpoint := range []string{"n1:7070", "n2:7070", "n3:7070"} {
+	for _, endpoint := range []string{"http://n1:7070", "http://n2:7070", "http://n3:7070"} {
 		client, err := coord.Dial(d.Context(), d.dialer(), coord.WithEndpoints(endpoint), token)
 		d.check(err)
 		d.Cleanup(func() { client.Close() })
@@ -36,7 +36,7 @@ func TestPollNamesLimit(t *testing.T) {
 		shop := d.fillShop()
 		d.must("coord accounts set shop --connections 1")
 
-		got := d.runFor(time.Minute, "elections watch a -e n4:7070,n1:7070,n2:7070", shop)
+		got := d.runFor(time.Minute, "elections watch a -e http://n4:7070,http://n1:7070,http://n2:7070", shop)
 		if !strings.Contains(got.err, shopAtLimit) || strings.Contains(got.err, "no response") {
 			d.Errorf("got %s, want the limit as the reason", got.show())
 		}

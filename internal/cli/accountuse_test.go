@@ -26,15 +26,15 @@ func (d *drill) findsAccountLimits() {
 	d.lacks("curl n1:7070/v1/cluster/vitals", "shop")
 	d.lacks("curl n1:7070/metrics", "shop")
 
-	for _, endpoint := range []string{"n1:7070", "n2:7070", "n2:7070", "n3:7070"} {
+	for _, endpoint := range []string{"http://n1:7070", "http://n2:7070", "http://n2:7070", "http://n3:7070"} {
 		client, err := coord.Dial(d.Context(), d.dialer(), coord.WithEndpoints(endpoint), coord.WithToken(shop))
 		d.check(err)
 		defer client.Close()
 	}
 	d.shows(d.shell("coord accounts set shop --sessions 0 --connections 1 -q"), "WARNING: shop uses 200 % of its connections limit")
 	d.finds(2, "connections limit (2 of 1) at n2\n--connections 4\nproblems: 1")
-	d.shows(d.shell("coord accounts ls -e n1:7070"), "shop…1 of 1\nof the member that responded")
-	d.shows(d.shell("coord accounts ls -e n1:7070,n2:7070,n4:7070"), "shop…2 of 1\nbusiest endpoint; unknown at …n4:7070")
+	d.shows(d.shell("coord accounts ls -e http://n1:7070"), "shop…1 of 1\nof the member that responded")
+	d.shows(d.shell("coord accounts ls -e http://n1:7070,http://n2:7070,http://n4:7070"), "shop…2 of 1\nbusiest endpoint; unknown at …n4:7070")
 
 	d.must("coord accounts set shop --connections 0")
 	time.Sleep(time.Second)

@@ -146,6 +146,7 @@ var masks = []struct {
 	{regexp.MustCompile(`c-[0-9a-f]{16}`), "c-ID"},
 	{regexp.MustCompile(`http://127\.0\.0\.1:\d+`), "URL"},
 	{regexp.MustCompile(`(secret +|SESSION_SECRET=)[A-Za-z0-9_-]{22}`), "${1}SECRET"},
+	{regexp.MustCompile(`(SESSION_ORIGIN=).*`), "${1}ORIGIN"},
 	{regexp.MustCompile(`(time_left" *: *"|time_left +)[0-9a-z.]+`), "${1}LEFT"},
 	{regexp.MustCompile(`"stat":\{[^}]*\}`), `"stat":{…}`},
 }

@@ -94,7 +94,7 @@ var doctorDrills = map[string]struct {
 		time.Sleep(time.Minute)
 		d.finds(3, "critical [unreachable] n3 is unreachable; 2 of 3\nsystemctl start coord\ncoord members replace n3")
 		d.must("systemctl start coord")
-		d.shows(d.shell("coord doctor -e n1:7070,n2:7070,n3:7070,n4:7070"), "warning [unreachable] nothing answers at http://n4:7070")
+		d.shows(d.shell("coord doctor -e http://n1:7070,http://n2:7070,http://n3:7070,http://n4:7070"), "warning [unreachable] nothing answers at http://n4:7070")
 	}},
 	"clusters": {3, nil, func(d *drill) {
 		list := d.nodes[2].cfg.Members
@@ -109,13 +109,13 @@ var doctorDrills = map[string]struct {
 		d.wipe(2, d.nodes[2].cfg.Members)
 		const found = "critical [empty-member] n3 runs on an empty data directory…2 of 3 voters are up\ncoord members replace n3\nproblems: 1"
 		d.finds(3, found)
-		d.shows(d.shell("coord doctor --ignore backup -e n2:7070"), found)
+		d.shows(d.shell("coord doctor --ignore backup -e http://n2:7070"), found)
 		d.nodes[0].halt()
 		d.nodes[0].front.Settings = []api.Setting{{Name: "data-dir", Value: "/srv/n1"}}
 		d.start(d.nodes[0])
 		time.Sleep(time.Minute)
 		d.shows(d.shell("coord doctor --user eve"), "on the machine of n1\ncoord members replace n3 --endpoints unix:/srv/n1/admin.sock")
-		d.shows(d.shell("coord status -e n3:7070"), "could not tell\nn3: this member has an empty data directory…coord members replace n3…admin.sock\nn1 …up, as others see it")
+		d.shows(d.shell("coord status -e http://n3:7070"), "could not tell\nn3: this member has an empty data directory…coord members replace n3…admin.sock\nn1 …up, as others see it")
 		d.must("coord members replace n3 --timeout 5m")
 		time.Sleep(time.Minute)
 	}},
@@ -214,7 +214,7 @@ var doctorDrills = map[string]struct {
 		d.send("PUT", "/v1/nodes/workers", "")
 		d.send("PUT", "/v1/nodes/flag", "")
 		d.poll("/workers")
-		client, err := coord.Dial(d.Context(), d.dialer(), coord.WithEndpoints("n1:7070"))
+		client, err := coord.Dial(d.Context(), d.dialer(), coord.WithEndpoints("http://n1:7070"))
 		d.check(err)
 		defer client.Close()
 		for range 12_000 {
@@ -269,7 +269,7 @@ var doctorDrills = map[string]struct {
 		restart(1)
 		const finding = "warning [restarts] n2 keeps restarting: it has started 7 times"
 		d.finds(2, finding+"\nproblems: 1")
-		for _, endpoint := range []string{"n1:7070", "n2:7070"} { // each has its own record
+		for _, endpoint := range []string{"http://n1:7070", "http://n2:7070"} { // each has its own record
 			d.shows(d.shell("coord doctor -e "+endpoint), finding)
 		}
 		time.Sleep(21 * time.Minute)
@@ -331,8 +331,8 @@ var doctorDrills = map[string]struct {
 		last.Store(time.Now().Unix())
 	}},
 	"incomplete": {3, nil, func(d *drill) {
-		d.shows(d.shell("coord doctor -e n2:7070"),
-			"coord backup coord.backup --endpoints n2:7070\nnote [incomplete] the conditions of n1, n3 were checked, but not\nchecked: 3 of 3")
+		d.shows(d.shell("coord doctor -e http://n2:7070"),
+			"coord backup coord.backup --endpoints http://n2:7070\nnote [incomplete] the conditions of n1, n3 were checked, but not\nchecked: 3 of 3")
 		d.must("coord accounts add ops")
 		d.shows(d.shell("coord doctor --user eve -o json"), `"check":"incomplete","severity":"note","problem":"the expiry of tokens`)
 		d.must("coord rules set / ops=admin")
@@ -411,7 +411,7 @@ func TestConditions(t *testing.T) {
 			d.nodes[2].cutOff.Store(true)
 			time.Sleep(time.Minute)
 			d.finds(2, "warning [serving] n3: …leader\njournalctl")
-			d.shows(d.shell("coord members ls -e n3:7070,n1:7070"), "3 voters, 2 up")
+			d.shows(d.shell("coord members ls -e http://n3:7070,http://n1:7070"), "3 voters, 2 up")
 			d.shows(result{out: d.nodes[2].request("GET", "/readyz", "").Body.String()}, "[+] started: ok\n[-] serving: …leader")
 			d.nodes[2].cutOff.Store(false)
 		}},
@@ -444,7 +444,7 @@ func TestConditions(t *testing.T) {
 			d.nodes[2].halt()
 			d.must("coord members rm n3 --timeout 5m")
 			time.Sleep(time.Minute)
-			r := d.shell("coord doctor --ignore backup -e n1:7070,n2:7070")
+			r := d.shell("coord doctor --ignore backup -e http://n1:7070,http://n2:7070")
 			d.shows(r, "note [options] n1, n2: …2 voters tolerate no failure\nproblems: 0")
 			d.shows(r, "note [options] n1, n2: …the cluster list names n3, which")
 			d.wipe(2, d.nodes[2].cfg.Members)
@@ -475,7 +475,7 @@ func TestConditions(t *testing.T) {
 				time.Sleep(time.Second)
 			}
 			time.Sleep(time.Minute)
-			d.shows(d.shell("coord status -e n2:7070"), "degraded\nn3: the data directory's disk is slow")
+			d.shows(d.shell("coord status -e http://n2:7070"), "degraded\nn3: the data directory's disk is slow")
 			d.shows(d.shell("curl localhost:7070/v1/cluster/health"), `"status":"degraded"…"kind":"slow-disk","members":["n3"]`)
 			d.nodes[2].syncTime.Store(0)
 		}},
@@ -530,7 +530,7 @@ func TestAutoReplace(t *testing.T) {
 		d.must("coord set /kept value")
 		d.wipe(2, d.nodes[2].cfg.Members)
 		d.startAll()
-		d.shows(d.shell("coord get /kept -e n3:7070"), "value")
+		d.shows(d.shell("coord get /kept -e http://n3:7070"), "value")
 	})
 }
 
@@ -555,8 +555,8 @@ func TestMajorityWiped(t *testing.T) {
 		d.wipe(1, d.nodes[1].cfg.Members)
 		const found = "critical [quorum] 2 voters of 3 run on empty directories (n1, n2)…: n3\nrestore from a survivor\nproblems: 1"
 		d.finds(3, found)
-		d.shows(d.shell("coord doctor --ignore backup -e n3:7070"), found)
-		d.shows(d.shell("coord doctor -e n1:7070"), "restore the cluster from n3")
+		d.shows(d.shell("coord doctor --ignore backup -e http://n3:7070"), found)
+		d.shows(d.shell("coord doctor -e http://n1:7070"), "restore the cluster from n3")
 	})
 }
 

@@ -67,7 +67,7 @@ func runDrill(t *testing.T, members int, configure func(*drill, *drillNode), f f
 	var endpoints []string
 	for i := range members {
 		name := fmt.Sprint("n", i+1)
-		list, endpoints = append(list, peer.Member{Name: name, Addr: name + ":7071"}), append(endpoints, name+":7070")
+		list, endpoints = append(list, peer.Member{Name: name, Addr: name + ":7071"}), append(endpoints, "http://"+name+":7070")
 	}
 	t.Setenv("COORD_ENDPOINTS", strings.Join(endpoints, ","))
 	synctest.Test(t, func(t *testing.T) {

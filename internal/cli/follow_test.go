@@ -118,13 +118,21 @@ func TestGroupWatchAndRules(t *testing.T) {
 func TestTokenReplaced(t *testing.T) {
 	testenv.NeedProcesses(t)
 	url, file, admin, issue := closedMember(t)
+	ops := os.Getenv("COORD_TOKEN_FILE")
 	withToken := func(f func()) {
 		token, _ := os.ReadFile(file)
 		t.Setenv("COORD_TOKEN", string(token))
+		t.Setenv("COORD_TOKEN_FILE", "")
 		f()
 		t.Setenv("COORD_TOKEN", "")
+		t.Setenv("COORD_TOKEN_FILE", ops)
 	}
-	store := func() { withToken(func() { admin("contexts", "add", "shop") }) }
+	store := func() {
+		token, _ := os.ReadFile(file)
+		if r := execute(t.Context(), string(token), "contexts", "add", "shop", "-e", url, "--token-file", "-"); r.code != 0 {
+			t.Fatal(r.show())
+		}
+	}
 	begin := func(args ...string) *process {
 		p := start(t, args...)
 		until(t, "it has begun", func() bool { return p.out.String()+p.err.String() != "" })
@@ -133,7 +141,6 @@ func TestTokenReplaced(t *testing.T) {
 	var fixed *process
 	withToken(func() { fixed = begin("services", "register", "web", "--port", "80") })
 	store()
-	ops := os.Getenv("COORD_TOKEN_FILE")
 	t.Setenv("COORD_TOKEN_FILE", "")
 	t.Setenv("COORD_ENDPOINTS", "")
 	followers := []*process{begin("watch", "/elections/a"), begin("watch", "/elections/a", "-e", url, "--token-file", file)}

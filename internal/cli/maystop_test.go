@@ -21,7 +21,7 @@ func defaultTick(_ *drill, n *drillNode) { n.cfg.Replica.Tick = 0 }
 func (d *drill) mayStop(member, flags string, code int, output string) time.Duration {
 	d.Helper()
 	began := time.Now()
-	line := "coord members may-stop -e " + member + ":7070 " + flags
+	line := "coord members may-stop -e http://" + member + ":7070 " + flags
 	r := d.shell(line)
 	if r.code != code {
 		d.Errorf("%s: exit code %d, want %d\n%s%s", line, r.code, code, r.out, r.err)
@@ -102,7 +102,7 @@ func TestMayStopWaitsOnlyForTheQuorum(t *testing.T) {
 			d.mayStop("n3", "", 5, "couldn't ask whether the member may stop\nconnection refused")
 		},
 		"mistakes": func(d *drill) {
-			d.mayStop("n1", "-e n2:7070", 2, "name only the one that is to stop")
+			d.mayStop("n1", "-e http://n2:7070", 2, "name only the one that is to stop")
 			d.mayStop("n1", "--user eve", 6, "only administrators")
 		},
 		"scaled to zero": func(d *drill) {

@@ -56,7 +56,7 @@ func (d *drill) findsBusyWriters() {
 	d.finds(0, "[busy-writer] 192.0.2.1 sends\ncoord accounts add NAME --rate 10")
 
 	time.Sleep(30 * time.Second)
-	client, err := coord.Dial(d.Context(), d.dialer(), coord.WithEndpoints("n1:7070"), coord.WithToken(token))
+	client, err := coord.Dial(d.Context(), d.dialer(), coord.WithEndpoints("http://n1:7070"), coord.WithToken(token))
 	d.check(err)
 	defer client.Close()
 	for range often {
@@ -74,7 +74,7 @@ func TestSessionsOfAnAccount(t *testing.T) {
 		token := strings.TrimSpace(d.must("coord accounts add shop"))
 		id, header := d.leaseOf(token)
 		d.nodes[0].request("POST", "/v1/locks/nightly?owner=ann", "", header...)
-		client, err := coord.Dial(d.Context(), d.dialer(), coord.WithEndpoints("n1:7070"), coord.WithToken(token))
+		client, err := coord.Dial(d.Context(), d.dialer(), coord.WithEndpoints("http://n1:7070"), coord.WithToken(token))
 		d.check(err)
 		_, err = client.Session(d.Context())
 		d.check(err)
@@ -91,7 +91,7 @@ func TestSessionsOfAnAccount(t *testing.T) {
 		}
 		d.lacks("curl n1:7070"+console.ViewsPath+"sessions?filter=shop", id)
 
-		d.shows(d.shell("coord accounts rm shop -e n1:7070"), "shop is removed\nleases (1)…nodes (1)…12h0m0s\n"+
+		d.shows(d.shell("coord accounts rm shop -e http://n1:7070"), "shop is removed\nleases (1)…nodes (1)…12h0m0s\n"+
 			`coord …ls…n1:7070…| awk '$NF == "shop" {print $1}' | xargs -r -n1 coord …n1:7070`)
 		d.shows(d.shell("coord leases ls"), "night job shop")
 		d.shows(d.shell("coord locks show nightly"), "ann")

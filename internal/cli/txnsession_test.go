@@ -123,7 +123,7 @@ func withClient(t *testing.T, name string, f func(*drill, *coord.Client)) {
 	t.Run(name, func(t *testing.T) {
 		t.Setenv("TMPDIR", t.TempDir())
 		runDrill(t, 1, nil, func(d *drill) {
-			c, err := coord.New(d.dialer(), coord.WithEndpoints("n1:7070"))
+			c, err := coord.New(d.dialer(), coord.WithEndpoints("http://n1:7070"))
 			d.check(err)
 			defer c.Close()
 			f(d, c)

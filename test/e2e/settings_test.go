@@ -30,7 +30,8 @@ var settingSources = []struct{ name, before, flags string }{
 	{"typed context over variables", exportOther, "-c stored"},
 	{"typed context over COORD_CONTEXT", "export COORD_CONTEXT=other", "-c team"},
 	{"typed context with its own endpoint", exportOther, "-c team -e $HOME_CLUSTER"},
-	{"typed context over variables of its cluster", "export COORD_ENDPOINTS=$HOME_CLUSTER COORD_TOKEN_FILE=ops.token", "-c stored"},
+	{"typed context and variables that agree", "export COORD_ENDPOINTS=$HOME_CLUSTER COORD_TOKEN_FILE=team.token", "-c stored"},
+	{"COORD_CONTEXT and variables that agree", "export COORD_CONTEXT=stored COORD_ENDPOINTS=$HOME_CLUSTER COORD_TOKEN_FILE=team.token", ""},
 	{"typed context and a token file", "coord contexts use ops", "-c ops --token-file team.token"},
 	{"typed context beside a current one of that cluster", "coord contexts use ops", "-c stored"},
 	{"COORD_CONTEXT", "export COORD_CONTEXT=stored", ""},
@@ -80,7 +81,7 @@ func startCompany(t *testing.T) *company {
 		coord contexts add ops -e $HOME_CLUSTER --tls-dir ca --token-file ops.token
 		coord contexts add team -e $HOME_CLUSTER --cacert ca/ca.crt --token-file team.token
 		coord contexts add bare -e $HOME_CLUSTER --cacert ca/ca.crt
-		COORD_TOKEN=$(cat team.token) coord contexts add stored -e $HOME_CLUSTER --tls-dir ca`, certs, newCA(t)))
+		coord contexts add stored -e $HOME_CLUSTER --tls-dir ca --token-file - <team.token`, certs, newCA(t)))
 	co.team = strings.TrimSpace(string(orPanic(os.ReadFile(co.dir + "/team.token"))))
 	return co
 }
@@ -167,6 +168,37 @@ func (co *company) expectClient(t *testing.T, program string) {
 		out := co.must(t, forbiddenCluster(t), "coord -c stored lock $NAME -- env COORD_TOKEN_FILE=ops.token "+program)
 		if !strings.Contains(out, `"id":"ops"`) {
 			t.Errorf("got\n%s\nwant the account ops", out)
+		}
+	})
+	t.Run("exported token", func(t *testing.T) {
+		const exported = "export COORD_ENDPOINTS=$HOME_CLUSTER COORD_CACERT=ca/ca.crt COORD_TOKEN_FILE=team.token\n"
+		for _, command := range []string{
+			"--token-file ops.token", "--token-file <(cat ops.token)", "--tls-dir client", "-c ops",
+			"lock $NAME-outer -- coord --token-file ops.token", "--token-file ops.token lock $NAME-outer -- coord",
+		} {
+			out := co.must(t, forbiddenCluster(t), exported+"coord "+command+" lock $NAME -- "+program+" 2>/dev/null")
+			if !strings.Contains(out, `"id":"team"`) || strings.Contains(out, "ops") {
+				t.Errorf("under coord %s lock: got\n%s\nwant only the account team", command, out)
+			}
+		}
+	})
+	t.Run("exported certificate", func(t *testing.T) {
+		out := co.must(t, forbiddenCluster(t), "COORD_TLS_DIR=client coord -e $HOME_CLUSTER --token-file team.token lock $NAME -- "+program)
+		if !strings.Contains(out, "CN=ops") || strings.Contains(out, "team") {
+			t.Errorf("got\n%s\nwant only the program's certificate", out)
+		}
+	})
+	t.Run("two exported tokens", func(t *testing.T) {
+		const both = "export COORD_ENDPOINTS=$HOME_CLUSTER COORD_TLS_DIR=ca COORD_TOKEN=$(cat team.token) COORD_TOKEN_FILE="
+		if out, err := co.run(t, "", both+"ops.token; "+program); err == nil || !strings.Contains(out, "different tokens") {
+			t.Errorf("got %v:\n%s\nwant a refusal", err, out)
+		}
+		co.must(t, "", both+"team.token; "+program)
+	})
+	t.Run("token without a scheme", func(t *testing.T) {
+		out, err := co.run(t, "", "COORD_ENDPOINTS=coord.invalid COORD_TOKEN_FILE=team.token "+program)
+		if err == nil || !strings.Contains(out, "https://coord.invalid, or http://coord.invalid") {
+			t.Errorf("got %v:\n%s\nwant a refusal with both schemes", err, out)
 		}
 	})
 
@@ -278,28 +310,46 @@ func TestOtherCluster(t *testing.T) {
 	for _, c := range []struct{ script, want string }{
 		{exported + "coord -q -c other whoami -o json", `^WARNING: --context other overrides COORD_ENDPOINTS, COORD_TOKEN_FILE and COORD_CACERT\n.*got \[\]`},
 		{exported + "coord -c other contexts use ops; coord -c ops whoami -o json", `^\{`},
+		{exported + "coord contexts use ops; coord contexts use other || coord contexts ls", `still use COORD_ENDPOINTS,(?s:.*)\* +ops`},
+		{exported + "coord contexts use team || true", `run unset COORD_TOKEN_FILE,`},
+		{exported + "coord contexts add new -e $OTHER --use || coord contexts ls 2>/dev/null | grep -c . ", `couldn't switch(?s:.*)\n5\n$`},
+		{"COORD_ENDPOINTS=$SOCKET coord contexts use ops", `^$`},
 		{exported + "coord contexts ls >/dev/null", `^WARNING: the current context other is overridden by COORD_ENDPOINTS`},
 		{"coord contexts use ops; COORD_TOKEN_FILE=ops.token coord -c other whoami -o json", `overrides COORD_TOKEN_FILE\n.*got \[\]`},
 		{"coord contexts use ops; coord -e $OTHER whoami -o json", `got \[\]`},
 		{"coord -c ops -e $OTHER,$HOME_CLUSTER contexts explain", `aren't sent(?s:.*)\ntoken +- +default`},
-		{"coord -c ops lock a -- env COORD_CONTEXT=other coord whoami", `^[^W]*user:ops`},
+		{"coord -c ops lock a -- env COORD_CONTEXT=other coord whoami -o json", `^[^W]*got \[\]`},
+		{"COORD_CONTEXT=other coord -e $SOCKET lock i -- env COORD_CONTEXT=other coord whoami -o json", `got \[\]`},
+		{"COORD_CONTEXT=ops coord --token-file team.token lock j -- coord whoami", `user:team`},
+		{"coord -c ops lock k -- env COORD_CONTEXT=other COORD_TOKEN_FILE=team.token coord whoami -o json", `got \[Bearer`},
+		{"coord -c ops lock l -- env COORD_CONTEXT=ops COORD_TOKEN_FILE=team.token coord whoami || true", `contradicts COORD_TOKEN_FILE`},
 		{"coord -c ops " + hook + "env COORD_CONTEXT=other coord whoami -o json", `got \[\]`},
 		{"coord contexts use ops; cp team.token copy; coord -c bare --token-file copy lock g -- sh -c 'rm copy; coord get /' || true", `unauthenticated`},
 		{"coord contexts use team; coord " + hook + "env COORD_TLS_DIR=ca coord whoami", `user:team`},
-		{exported + "COORD_TLS_DIR=client coord -c team lock h -- coord whoami -o json", `^WARNING.*\n[^C]*"user:team"[^C]*$`},
+		{exported + "COORD_TLS_DIR=client coord -c team lock h -- coord whoami -o json", `^WARNING.*\n.*CN=ops`},
+		{exported + "COORD_TLS_DIR=client coord -c team whoami -o json", `^WARNING.*\n[^C]*"user:team"[^C]*$`},
 		{"COORD_TOKEN=$(cat team.token) coord -c stored lock f -- sh -c 'echo ${#COORD_TOKEN}'", `^49\n$`},
 		{"coord -c ops --token-file <(cat team.token) get /none || true", `see: coord ls / --context ops --token-file TOKEN_FILE\n`},
 		{"coord -c ops lock b -- coord -c other whoami -o json", `got \[\]`},
 		{"coord contexts use ops; COORD_CONTEXT=team coord lock c -- env -u COORD_ENDPOINTS coord whoami", `user:team`},
-		{exported + "coord lock d -- env COORD_CONTEXT=other coord whoami", `user:ops`},
-		{exported + "COORD_CONTEXT=other coord whoami", `^WARNING: COORD_ENDPOINTS overrides COORD_CONTEXT(?s:.*)user:ops`},
+		{exported + "coord lock d -- env COORD_CONTEXT=other coord whoami -o json", `got \[\]`},
+		{exported + "COORD_CONTEXT=other coord whoami || echo $?", `^coord: COORD_CONTEXT contradicts COORD_ENDPOINTS\n.*\n.*--context other.*\n2\n$`},
+		{exported + "COORD_CONTEXT=team coord whoami || true", `^coord: COORD_CONTEXT contradicts COORD_TOKEN_FILE\n`},
+		{exported + "COORD_CONTEXT=team coord --token-file ops.token whoami", `user:ops`},
+		{exported + "COORD_CONTEXT=other coord -e $HOME_CLUSTER whoami", `user:ops`},
+		{exported + "COORD_TOKEN=$(cat team.token) coord --token-file team.token whoami", `user:team`},
+		{exported + "COORD_CONTEXT=team COORD_TOKEN=$(cat team.token) COORD_ENDPOINTS=$SOCKET coord ls / >/dev/null", `^$`},
 		{"coord -c ops lock e -- sh -c 'export COORD_ENDPOINTS=$SOCKET; coord lock e -- true' || true", `would wait for itself`},
 		{"coord -e $HOME_CLUSTER get / || true", `context bare has these endpoints`},
 		{"coord contexts use ops; coord -e $HOME_CLUSTER --tls-dir client whoami -o json", `"identities":\[(\{"scheme":"(x509|ip|world)","id":"[^"]*"\},?)+\]`},
 		{"cp ops.token gone; coord contexts add other -e $OTHER --token-file gone; rm gone; coord -e $OTHER whoami -o json", `isn't used.*\n.*got \[\]`},
 		{"COORD_CONTEXT=team coord rm a/b || true", `see: coord rm /a/b --context team\n`},
 		{"XDG_CONFIG_HOME=/none COORD_DATA_DIR=$(dirname ${SOCKET#unix:}) coord " + hook + "sh -c 'echo [$COORD_ENDPOINTS]'", `\[\]`},
-		{"COORD_TOKEN=$(cat ops.token) coord contexts add new -e $OTHER", `^context new has a copy of the token in COORD_TOKEN\n$`},
+		{"COORD_TOKEN=$(cat ops.token) coord contexts add new -e $OTHER", `^context new has no token\nCOORD_TOKEN isn't stored.*\n$`},
+		{"COORD_TOKEN_FILE=ops.token coord contexts add new -e $OTHER; coord -c new whoami -o json", `got \[\]`},
+		{"coord contexts add new -e $OTHER --token-file <(cat team.token); coord -c new whoami -o json", `a copy of the token\n.*got \[Bearer`},
+		{"COORD_TOKEN=$(cat ops.token) coord contexts add stored -e $OTHER || coord -c stored whoami", `would lose its credentials(?s:.*)user:team`},
+		{"coord contexts add new -e n1 --token-file ops.token || true", `https://n1, or http://n1`},
 		{"coord __complete get -c ''; coord __complete contexts use ''", `^(bare\nops\nother\nstored\nteam\n:4\n.*\n){2}$`},
 	} {
 		if out := co.must(t, other, c.script); !regexp.MustCompile(c.want).MatchString(out) {
@@ -308,8 +358,8 @@ func TestOtherCluster(t *testing.T) {
 	}
 }
 
-// TestSecretOfOuterSession: the secret goes to each address of its cluster, and to no other cluster.
-func TestSecretOfOuterSession(t *testing.T) {
+// TestSecretOfSession: the secret goes to each address of its cluster, and to no other cluster.
+func TestSecretOfSession(t *testing.T) {
 	t.Parallel()
 	co, second := startCompany(t), startCluster(t, 1).members[0]
 
@@ -320,11 +370,28 @@ func TestSecretOfOuterSession(t *testing.T) {
 		txn, "locks acquire b", "locks release a", "elections resign a", "create /a --ephemeral",
 		"sessions keepalive", "sessions ttl 1m", "sessions close", "sessions close s-99",
 	} {
-		out, err := co.run(t, second.http, "coord -c team lock a -- coord -v -e $OTHER "+line)
-		if err == nil || !strings.Contains(out, "belongs to another cluster") || strings.Contains(out, "/v1/") {
-			t.Errorf("coord %s: %v\n%s\nwant a refusal before any request", line, err, out)
+		for _, opener := range []string{
+			"coord -c team lock a --",
+			`eval "$(coord -c team locks acquire $NAME -o raw)";`,
+			`eval "$(coord -c team sessions open -o raw)";`,
+		} {
+			out, err := co.run(t, second.http, opener+" coord -v -e $OTHER "+line)
+			out = strings.ReplaceAll(out, "/v1/whoami", "")
+			if err == nil || !strings.Contains(out, "belongs to another cluster") || strings.Contains(out, "/v1/") {
+				t.Errorf("%s coord %s: %v\n%s\nwant a refusal before the request", opener, line, err, out)
+			}
 		}
 	}
+
+	const open = `eval "$(coord -c team sessions open --ttl 10m -o raw)"; `
+	co.must(t, second.http, `eval "$(coord -e $SOCKET sessions open --ttl 10m -o raw)"; coord -c team sessions close`)
+	out, err := co.run(t, second.http, open+"COORD_PREVIOUS_SECRET=$COORD_SESSION_SECRET coord sessions open --identity a")
+	if err == nil || !strings.Contains(out, "belongs to another cluster") {
+		t.Errorf("with the previous secret of another cluster: %v\n%s\nwant a refusal", err, out)
+	}
+
+	// A secret that a script sets by hand isn't that of COORD_SESSION_ORIGIN.
+	co.must(t, second.http, open+`eval "$(coord sessions open --ttl 10m -o raw | grep -v ORIGIN)"; coord sessions close`)
 	co.must(t, second.http, "coord -c team lock a -- env COORD_SESSION= coord -e $OTHER locks acquire b")
 }
 

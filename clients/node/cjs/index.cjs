@@ -2056,6 +2056,7 @@ var import_node_path = require("node:path");
 var import_node_tls2 = require("node:tls");
 var import_node_util4 = require("node:util");
 var ENDPOINT = /^(https?):\/\/(?:([\w.-]+)|\[([\da-f:.]+)\])(?::(\d+))?((?:\/[\w.~%@+=-]+)*)$/i;
+var LOCAL = /^(localhost|127(\.\d+){3}|0\.0\.0\.0|::1?)$/i;
 var TOKEN = /^coord-[\w-]{43}$/;
 var TOKEN_GRACE = 1e4;
 var IDENTITY_VARIABLES = ["TOKEN", "TOKEN_FILE", "USER", "TLS_DIR", "CERT", "CERT_KEY"];
@@ -2101,8 +2102,10 @@ var Settings = class {
       }
     }
     this.authorization = token ? bearer(token, "the token") : this.#readToken();
+    if (token && !options.token) checkTokenFile(token);
     const scheme = options.tls || this.tlsFiles.some(Boolean) ? "https" : "http";
     this.endpoints = distinct(texts.map((e) => endpoint(e, scheme)));
+    if (this.authorization && scheme === "http") texts.forEach(checkScheme);
     if (this.endpoints.some((e) => e.secure)) this.tls();
   }
   reloadToken() {
@@ -2127,9 +2130,7 @@ var Settings = class {
   }
   #readToken() {
     if (!this.tokenFile || this.#outerToken && !readable(this.tokenFile)) return "";
-    const data = (0, import_node_fs.readFileSync)(this.tokenFile);
-    const encoding = { 255: "utf-16le", 254: "utf-16be" }[data[0]];
-    return bearer(new TextDecoder(encoding).decode(data), `the token in ${this.tokenFile}`);
+    return bearer(readText(this.tokenFile), `the token in ${this.tokenFile}`);
   }
   tls() {
     const files = this.tlsFiles.filter(Boolean);
@@ -2165,6 +2166,26 @@ function pathIn(variable) {
   return path && (0, import_node_path.resolve)(path.replace(/^~(?=\/)/, import_node_os2.homedir));
 }
 __name(pathIn, "pathIn");
+function readText(path) {
+  const data = (0, import_node_fs.readFileSync)(path);
+  const encoding = { 255: "utf-16le", 254: "utf-16be" }[data[0]];
+  return new TextDecoder(encoding).decode(data).trim();
+}
+__name(readText, "readText");
+function checkTokenFile(token) {
+  const path = pathIn("COORD_TOKEN_FILE");
+  if (readable(path) && !["", token].includes(readText(path))) {
+    throw new TypeError("COORD_TOKEN and COORD_TOKEN_FILE have different tokens; unset one");
+  }
+}
+__name(checkTokenFile, "checkTokenFile");
+function checkScheme(text) {
+  if (text.includes("://") || LOCAL.test(endpoint(text, "http").host)) return;
+  throw new TypeError(
+    `with a token, the endpoint ${text} needs a scheme: write https://${text}, or http://${text} to send the token unencrypted`
+  );
+}
+__name(checkScheme, "checkScheme");
 function bearer(token, source) {
   if (TOKEN.test(token.trim())) return `Bearer ${token.trim()}`;
   throw new TypeError(`${source} must be "coord-" and 43 more characters`);

@@ -9,6 +9,7 @@ import { now } from "./clock.js";
 import { allow, checkTime, demand } from "./values.js";
 
 const ENDPOINT = /^(https?):\/\/(?:([\w.-]+)|\[([\da-f:.]+)\])(?::(\d+))?((?:\/[\w.~%@+=-]+)*)$/i;
+const LOCAL = /^(localhost|127(\.\d+){3}|0\.0\.0\.0|::1?)$/i;
 const TOKEN = /^coord-[\w-]{43}$/;
 const TOKEN_GRACE = 10_000; // for which calls wait for a refused token to be replaced
 
@@ -64,9 +65,11 @@ export class Settings {
       }
     }
     this.authorization = token ? bearer(token, "the token") : this.#readToken();
+    if (token && !options.token) checkTokenFile(token);
 
     const scheme = options.tls || this.tlsFiles.some(Boolean) ? "https" : "http";
     this.endpoints = distinct(texts.map((e) => endpoint(e, scheme)));
+    if (this.authorization && scheme === "http") texts.forEach(checkScheme);
     if (this.endpoints.some((e) => e.secure)) this.tls();
   }
 
@@ -97,9 +100,7 @@ export class Settings {
   #readToken() {
     // The outer file may be /proc/PID/fd/N, which ends with its command, and can then be a pipe.
     if (!this.tokenFile || (this.#outerToken && !readable(this.tokenFile))) return "";
-    const data = readFileSync(this.tokenFile);
-    const encoding = { 0xff: "utf-16le", 0xfe: "utf-16be" }[data[0]];
-    return bearer(new TextDecoder(encoding).decode(data), `the token in ${this.tokenFile}`);
+    return bearer(readText(this.tokenFile), `the token in ${this.tokenFile}`);
   }
 
   tls() {
@@ -140,6 +141,36 @@ function pathIn(variable) {
   const path = process.env[variable]?.trim() ?? "";
   if (TOKEN.test(path)) throw new TypeError(`${variable} must name a file; use COORD_TOKEN`);
   return path && resolve(path.replace(/^~(?=\/)/, homedir));
+}
+
+/** @param {string} path */
+function readText(path) {
+  const data = readFileSync(path);
+  const encoding = { 0xff: "utf-16le", 0xfe: "utf-16be" }[data[0]];
+  return new TextDecoder(encoding).decode(data).trim();
+}
+
+/**
+ * Either variable may be left over from another cluster. Under su, the file names no token.
+ * @param {string} token
+ */
+function checkTokenFile(token) {
+  const path = pathIn("COORD_TOKEN_FILE");
+  if (readable(path) && !["", token].includes(readText(path))) {
+    throw new TypeError("COORD_TOKEN and COORD_TOKEN_FILE have different tokens; unset one");
+  }
+}
+
+/**
+ * As CheckScheme in the Go package internal/protocol/endpoint.
+ * @param {string} text
+ */
+function checkScheme(text) {
+  if (text.includes("://") || LOCAL.test(endpoint(text, "http").host)) return;
+  throw new TypeError(
+    `with a token, the endpoint ${text} needs a scheme: write https://${text}, ` +
+      `or http://${text} to send the token unencrypted`,
+  );
 }
 
 /** @param {string} token @param {string} source */

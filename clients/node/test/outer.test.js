@@ -1,5 +1,5 @@
 // The settings that a client takes from the coord command that runs its program.
-import { deepEqual, equal } from "node:assert/strict";
+import { deepEqual, equal, throws } from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
@@ -45,7 +45,7 @@ function settings(endpoints, outer, files = {}, options = {}) {
 
 test("the token goes only to the endpoints of the command", () => {
   const outer = "unix:/run/a,c,http://a:7070,http://B:80/coord,http://[::1]:1,http://127.0.0.1:7070";
-  for (const endpoints of ["a", "HTTP://A:7070/", "a,http://b:80/coord/", "[::1]:1", undefined]) {
+  for (const endpoints of ["HTTP://A:7070/", "http://a,http://b:80/coord/", "[::1]:1", undefined]) {
     equal(settings(endpoints, outer).authorization, `Bearer ${OUTER}`, endpoints);
   }
   for (const endpoints of ["c", "a,c", "a:7071", "https://a", "b:80", "http://b:80/Coord", "a/x"]) {
@@ -67,6 +67,33 @@ test("the scheme of a bare endpoint", () => {
     const got = [it.endpoints[0].secure, Boolean(it.authorization)];
     deepEqual([endpoints, files, ...got], [endpoints, files, secure, applies]);
   }
+});
+
+test("a token needs a scheme beyond loopback", () => {
+  const own = { token: OWN };
+  for (const endpoints of ["a", "localhost,10.0.0.1:80", "127.0.0.1.example", "[fe80::1]"]) {
+    const last = RegExp.escape(endpoints.split(",").at(-1));
+    throws(() => settings(endpoints, "", {}, own), RegExp(`https://${last}, or http://${last} `));
+    equal(settings(endpoints, "").authorization, "");
+  }
+  throws(() => settings("a", "http://a"), /needs a scheme/);
+
+  for (const endpoints of ["http://a", "https://a", "LOCALHOST:1", "127.1.2.3", "[::1]", "0.0.0.0"]) {
+    equal(settings(endpoints, "", {}, own).authorization, `Bearer ${OWN}`);
+  }
+  equal(settings("a", "", { CACERT: "ca" }, own).endpoints[0].secure, true);
+});
+
+test("the variables of a token must agree", () => {
+  const authorization = (file, token) => {
+    settings(undefined, "", { TOKEN_FILE: "own-token" });
+    Object.assign(process.env, { COORD_TOKEN: `${OWN}\n`, COORD_TOKEN_FILE: join(dir, file) });
+    return new Settings({ token }).authorization;
+  };
+
+  throws(() => authorization("token"), /different tokens/);
+  for (const file of ["own-token", "missing"]) equal(authorization(file), `Bearer ${OWN}`);
+  equal(authorization("token", OUTER), `Bearer ${OUTER}`);
 });
 
 test("the client's own token replaces the whole identity", () => {

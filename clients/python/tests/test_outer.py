@@ -2,6 +2,7 @@
 
 import hashlib
 import os
+import re
 import ssl
 import tempfile
 import unittest
@@ -45,7 +46,7 @@ class OuterTest(unittest.TestCase):
 
     def test_token_goes_only_to_the_endpoints_of_the_command(self):
         outer = "unix:/run/a,c,http://a:7070,http://B:80/coord,http://[::1]:1,http://127.0.0.1:7070"
-        for endpoints in ["a", "HTTP://A:7070/", "a,http://b:80/coord/", "[::1]:1", None]:
+        for endpoints in ["HTTP://A:7070/", "http://a,http://b:80/coord/", "[::1]:1", None]:
             with self.subTest(endpoints):
                 self.assertEqual(self.settings(endpoints, outer).authorization, f"Bearer {OUTER}")
         for endpoints in ["c", "a,c", "a:7071", "https://a", "b:80", "http://b:80/Coord", "a/x"]:
@@ -66,6 +67,32 @@ class OuterTest(unittest.TestCase):
                 settings = self.settings(endpoints, "https://a:7070", **files)
                 got = settings.endpoints[0].scheme, bool(settings.authorization)
                 self.assertEqual(got, (scheme, applies))
+
+    def test_token_needs_a_scheme_beyond_loopback(self):
+        for endpoints in ["a", "localhost,10.0.0.1:80", "127.0.0.1.example", "[fe80::1]"]:
+            with self.subTest(endpoints):
+                last = re.escape(endpoints.split(",")[-1])
+                with self.assertRaisesRegex(ValueError, f"https://{last}, or http://{last} "):
+                    self.settings(endpoints, "", token=OWN)
+                self.assertEqual(self.settings(endpoints, "").authorization, "")
+        with self.assertRaisesRegex(ValueError, "needs a scheme"):
+            self.settings("a", "http://a")
+
+        for endpoints in ["http://a", "https://a", "LOCALHOST:1", "127.1.2.3", "[::1]", "0.0.0.0"]:
+            self.assertEqual(self.settings(endpoints, "", token=OWN).authorization, f"Bearer {OWN}")
+        self.assertEqual(self.settings("a", "", token=OWN, CACERT="ca").endpoints[0].scheme, "https")
+
+    def test_token_variables_must_agree(self):
+        def authorization(file, token=None):
+            variables = {"COORD_TOKEN": OWN + "\n", "COORD_TOKEN_FILE": str(self.dir / file)}
+            with mock.patch.dict(os.environ, variables, clear=True):
+                return Settings(None, token, None).authorization
+
+        with self.assertRaisesRegex(ValueError, "different tokens"):
+            authorization("token")
+        for file in ["own", "missing", "pipe"]:
+            self.assertEqual(authorization(file), f"Bearer {OWN}")
+        self.assertEqual(authorization("token", OUTER), f"Bearer {OUTER}")
 
     def test_own_token_replaces_the_whole_identity(self):
         for own in [{"token": OWN}, {"TOKEN_FILE": "own"}]:

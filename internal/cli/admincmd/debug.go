@@ -37,7 +37,7 @@ The archive contains no tokens, passwords, keys or data of nodes. It does contai
 accounts, nodes and locks.
 
 The log and the profiles need an administrator. The file missing.txt lists what couldn't be collected, and why.`,
-		Example: `  coord debug -e n1:7070,n2:7070,n3:7070
+		Example: `  coord debug -e https://n1,https://n2,https://n3
   coord debug report.tar.gz --cpu 30s`,
 		Args: func(c *cobra.Command, args []string) error { return command.NoArgs(c, args[min(1, len(args)):]) },
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {

@@ -40,7 +40,7 @@ Exit codes:
   1   unknown: no endpoint answers, they belong to different clusters, or a check was impossible
   2   warnings
   3   critical findings`,
-		Example: `  coord doctor -e n1:7070,n2:7070,n3:7070
+		Example: `  coord doctor -e https://n1,https://n2,https://n3
   coord doctor --ignore backup,polling -o json`,
 		Args: command.NoArgs,
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, _ []string) error {

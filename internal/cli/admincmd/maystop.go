@@ -49,7 +49,7 @@ all that are up, have been in their hooks for 20 seconds. In a pod, it ends a me
 
 The command waits for ever, or for --timeout if that is set. Exit code 4: the time is over. Exit code 5: the
 member doesn't run, or hasn't responded for 30 seconds.`,
-		Example: "  coord -e unix:/var/lib/coord/admin.sock members may-stop && systemctl restart coord\n  coord members may-stop -e n2:7070 --timeout 10m",
+		Example: "  coord -e unix:/var/lib/coord/admin.sock members may-stop && systemctl restart coord\n  coord members may-stop -e https://n2 --timeout 10m",
 		Args:    command.NoArgs,
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, _ []string) error {
 			if len(a.Endpoints) != 1 {

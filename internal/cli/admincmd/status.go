@@ -140,7 +140,7 @@ which needs no quorum: use --live if a failure restarts the member. Both exit wi
 With --format nagios, the exit codes are those of a plugin: 0 OK, 1 WARNING (degraded), 2 CRITICAL (no quorum), 3
 UNKNOWN.`,
 		Example: `  coord check
-  coord check --format nagios -e n1:7070,n2:7070,n3:7070
+  coord check --format nagios -e https://n1,https://n2,https://n3
   coord check --member -q`,
 		Args: command.NoArgs,
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, _ []string) error {

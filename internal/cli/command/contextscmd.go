@@ -1,17 +1,21 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/internal/base/certs"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
+	"github.com/coord-kv/coord/internal/protocol/outer"
 	"github.com/coord-kv/coord/internal/server/config"
 )
 
@@ -35,9 +39,10 @@ A command takes its cluster and its caller from the first of these that has them
   8. ` + endpoint.Default.String() + `
 
 The credentials of 2, 4, 5 and 6 go only to their own endpoints. If --context names another cluster than the command
-would use without it, the variables of endpoints, credentials and TLS are ignored, with a warning.`,
+would use without it, the variables of endpoints, credentials and TLS are ignored, with a warning. A COORD_CONTEXT that
+the program of 4 sets counts like --context. Variables that contradict each other are an error, unless a flag decides.`,
 	})
-	c.AddCommand(contextLs(g), contextAdd(g), contextUse(g), contextRm(), Explain(g))
+	c.AddCommand(contextLs(g), contextAdd(g), contextUse(), contextRm(), Explain(g))
 	return c
 }
 
@@ -59,10 +64,26 @@ func (all *contexts) has(name string) error {
 	return noContext(name, ExitNotFound)
 }
 
+// use makes a context the current one, unless the next command would go elsewhere all the same.
+func (all *contexts) use(name string) error {
+	if err := all.has(name); err != nil {
+		return err
+	}
+	if names := contradictingVariables(name, all.Contexts[name]); len(names) > 0 {
+		return &Error{
+			Code: ExitUsage, Err: fmt.Errorf("couldn't switch to context %s", Pasteable(name)),
+			Why:  "commands would still use " + phrase.List(names, "and") + ", so nothing was changed",
+			Next: "run unset " + strings.Join(names, " ") + ", and try again; or give --context " + Pasteable(name) + " to each command",
+		}
+	}
+	all.Current = name
+	return nil
+}
+
 // warnOfVariables says if commands won't use the current context as it is.
 func (all *contexts) warnOfVariables(g *Globals) {
 	cx, ok := all.Contexts[all.Current]
-	if names := overridingVariables(all.Current, cx); ok && len(names) > 0 {
+	if names := contradictingVariables(all.Current, cx); ok && len(names) > 0 {
 		g.Warn("the current context %s is overridden by %s; unset that, or use --context",
 			Pasteable(all.Current), phrase.List(names, "and"))
 	}
@@ -109,27 +130,37 @@ func contextAdd(g *Globals) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "add NAME --endpoints URL,...",
 		Short: "Add a context, or replace it",
-		Long: "Add a context, or replace it. The first one becomes the current one. It stores the name of a token file, else the\n" +
-			"token in COORD_TOKEN, or with --user the password in COORD_PASSWORD, and says which. Commands that are running get\n" +
-			"the new token.",
+		Long: `Add a context, or replace it. The first one becomes the current one. It stores the name of --token-file, or the token
+itself if that is "-" or a pipe. With --user, it stores the password in COORD_PASSWORD. It takes no token from the
+environment, because that may belong to another cluster. Commands that are running get the new token.`,
 		Example: `  coord contexts add prod --endpoints n1,n2,n3 --cacert ca.crt --token-file ops.token --use
+  printenv COORD_TOKEN | coord contexts add test -e https://t1:7070 --token-file -
   COORD_PASSWORD=secret coord contexts add staging -e http://s1:7070 --user ann`,
 		Args: oneName,
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if _, err := checkEndpoints(c, cx.Endpoints); err != nil {
+		if _, err := checkEndpoints(c, cx.Endpoints, cx.hasCredentials() && !cx.hasTLS()); err != nil {
 			return err
 		}
-		stored, err := cx.complete()
+		stored, err := cx.complete(g.IO.In)
 		if err != nil {
 			return UsageError(c, err)
 		}
 
-		all, err := editContexts(func(all *contexts) error {
-			all.Contexts[args[0]] = cx
-			if use || all.Current == "" {
-				all.Current = args[0]
+		exported := exportedTokenVariable()
+		err = editContexts(func(all *contexts) error {
+			if exported != "" && !cx.hasCredentials() && all.Contexts[args[0]].hasCredentials() {
+				return &Error{
+					Code: ExitUsage, Err: fmt.Errorf("context %s would lose its credentials", Pasteable(args[0])),
+					Why:  exported + " isn't stored, because it may belong to another cluster",
+					Next: "give --token-file FILE, or --token-file - and the token as input; for a context without a token, unset " + exported,
+				}
 			}
+			all.Contexts[args[0]] = cx
+			if use {
+				return all.use(args[0])
+			}
+			all.Current = cmp.Or(all.Current, args[0])
 			return nil
 		})
 		if err != nil {
@@ -137,29 +168,38 @@ func contextAdd(g *Globals) *cobra.Command {
 		}
 
 		g.Note("context %s has %s", Pasteable(args[0]), stored)
+		if exported != "" && !cx.hasCredentials() {
+			g.Note("%s isn't stored; if this cluster needs it, add the context again with --token-file", exported)
+		}
 		for _, name := range []string{"cacert", "tls-dir"} {
 			if variable := config.EnvName(name); os.Getenv(variable) != "" && !cx.hasTLS() {
 				g.Note("%s isn't stored; if this cluster needs it, add the context again with --%s", variable, name)
 			}
-		}
-		if use {
-			all.warnOfVariables(g)
 		}
 		return nil
 	}
 	f := c.Flags()
 	f.StringSliceVarP(&cx.Endpoints, "endpoints", "e", nil, "members of the cluster")
 	f.StringVar(&cx.User, "user", "", "user name for this cluster")
-	PathVar(f, &cx.TokenFile, "token-file", "", "", "file with the token of an account")
+	PathVar(f, &cx.TokenFile, "token-file", "", "", `file with the token of an account; "-" stores the token of standard input`)
 	PathVar(f, &cx.TLSDir, "tls-dir", "", "", "directory with ca.crt, and optionally the client's tls.crt and tls.key")
 	PathVar(f, &cx.CACert, "cacert", "", "", "file with the CAs that verify the members")
 	f.BoolVar(&use, "use", false, "make this the current context")
 	return c
 }
 
-// complete checks the flags of a new context, and adds the credentials of the environment. It
-// returns their description, because an exported token may be that of another cluster.
-func (cx *aContext) complete() (credentials string, _ error) {
+// exportedTokenVariable returns the name of a variable that has a token, or "".
+func exportedTokenVariable() string {
+	for _, name := range []string{"COORD_TOKEN", "COORD_TOKEN_FILE"} {
+		if os.Getenv(name) != "" {
+			return name
+		}
+	}
+	return ""
+}
+
+// complete checks the flags of a new context, reads its credentials, and returns their description.
+func (cx *aContext) complete(stdin io.Reader) (credentials string, _ error) {
 	if err := checkUser(cx.User); err != nil {
 		return "", err
 	}
@@ -169,19 +209,11 @@ func (cx *aContext) complete() (credentials string, _ error) {
 		}
 	}
 
-	origin := ""
 	if cx.User != "" {
 		cx.Password = os.Getenv("COORD_PASSWORD")
-	} else if cx.TokenFile == "" {
-		cx.Token = envToken()
-		if cx.Token == "" {
-			cx.TokenFile, origin = os.Getenv("COORD_TOKEN_FILE"), ", from COORD_TOKEN_FILE"
-		}
 	}
-	if cx.TokenFile != "" {
-		if _, err := readToken(cx.TokenFile); err != nil {
-			return "", fmt.Errorf("--token-file: %w", err)
-		}
+	if err := cx.readTokenFile(stdin); err != nil {
+		return "", fmt.Errorf("--token-file: %w", err)
 	}
 	cx.TLSDir, cx.CACert = absolute(cx.TLSDir), absolute(cx.CACert)
 	cx.TokenFile = absolute(cx.TokenFile)
@@ -190,31 +222,46 @@ func (cx *aContext) complete() (credentials string, _ error) {
 	case cx.Password != "":
 		return "the password in COORD_PASSWORD", nil
 	case cx.TokenFile != "":
-		return "the token file " + Pasteable(cx.TokenFile) + origin, nil
+		return "the token file " + Pasteable(cx.TokenFile), nil
 	case cx.Token != "":
-		return "a copy of the token in COORD_TOKEN", nil
+		return "a copy of the token", nil
 	case cx.User != "":
 		return "no password", nil
 	}
 	return "no token", nil
 }
 
-func contextUse(g *Globals) *cobra.Command {
+// readTokenFile checks the file. If no later command could read it, the context gets its token.
+func (cx *aContext) readTokenFile(stdin io.Reader) error {
+	switch cx.TokenFile {
+	case "":
+		return nil
+	case "-":
+		raw, err := io.ReadAll(io.LimitReader(stdin, MaxTokenFile))
+		if err == nil {
+			cx.Token, err = TokenIn(raw)
+		}
+		cx.TokenFile = ""
+		return err
+	}
+
+	token, err := readToken(cx.TokenFile)
+	if !outer.Lasting(cx.TokenFile) {
+		cx.Token, cx.TokenFile = token, ""
+	}
+	return err
+}
+
+func contextUse() *cobra.Command {
 	return &cobra.Command{
 		Use:               "use NAME",
 		Short:             "Make a context the current one",
+		Long:              "Make a context the current one. It fails if exported variables name another cluster or token, because they would win.",
 		Example:           "  coord contexts use prod",
 		Args:              oneName,
 		ValidArgsFunction: completeContext,
 		RunE: func(_ *cobra.Command, args []string) error {
-			all, err := editContexts(func(all *contexts) error {
-				all.Current = args[0]
-				return all.has(args[0])
-			})
-			if err == nil {
-				all.warnOfVariables(g)
-			}
-			return err
+			return editContexts(func(all *contexts) error { return all.use(args[0]) })
 		},
 	}
 }
@@ -227,7 +274,7 @@ func contextRm() *cobra.Command {
 		Args:              oneName,
 		ValidArgsFunction: completeContext,
 		RunE: func(_ *cobra.Command, args []string) error {
-			_, err := editContexts(func(all *contexts) error {
+			return editContexts(func(all *contexts) error {
 				if err := all.has(args[0]); err != nil {
 					return err
 				}
@@ -237,7 +284,6 @@ func contextRm() *cobra.Command {
 				}
 				return nil
 			})
-			return err
 		},
 	}
 }

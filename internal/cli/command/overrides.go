@@ -3,11 +3,13 @@ package command
 import (
 	"cmp"
 	"crypto/x509"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/coord-kv/coord/internal/base/certs"
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/outer"
@@ -60,9 +62,10 @@ func (g *Globals) overrideVariables(all *contexts, cx aContext) (names []string)
 			continue
 		}
 
-		// A variable that agrees stays, because a job under su may have nothing else.
+		// A variable that agrees stays, because a job under su may have nothing else. So does one for
+		// this cluster, which is the program's own.
 		differs := variableDiffers(cx, name)
-		if differs {
+		if differs && elsewhere {
 			g.withheld = append(g.withheld, name)
 		}
 		if g.from[name] == byVariable {
@@ -75,23 +78,54 @@ func (g *Globals) overrideVariables(all *contexts, cx aContext) (names []string)
 	return names
 }
 
-// overridingVariables returns the variables that override a context in a command without flags.
-func overridingVariables(name string, cx aContext) (names []string) {
+// contradictingVariables returns those that name another cluster or other credentials than a
+// context. A member's socket contradicts nothing, because it must work in an emergency.
+func contradictingVariables(name string, cx aContext) (names []string) {
 	if other := os.Getenv("COORD_CONTEXT"); other != "" && other != name {
 		names = append(names, "COORD_CONTEXT")
 	}
-	list := os.Getenv("COORD_ENDPOINTS")
-	if list != "" && !endpoint.Covers(cx.Endpoints, strings.Split(list, ","), cx.hasTLS()) {
-		names = append(names, "COORD_ENDPOINTS")
+	if list := os.Getenv("COORD_ENDPOINTS"); list != "" && !isSocket(strings.Split(list, ",")) {
+		secure := cx.hasTLS() || os.Getenv("COORD_CACERT")+os.Getenv("COORD_TLS_DIR") != ""
+		if !endpoint.Overlap(cx.Endpoints, strings.Split(list, ","), secure) {
+			names = append(names, "COORD_ENDPOINTS")
+		}
 	}
 
-	for _, setting := range callerSettings {
+	for _, setting := range credentialSettings {
 		completes := setting == "password" && cx.Password == ""
-		if cx.hasGroupOf(setting) && !completes && variableDiffers(cx, setting) {
+		if cx.hasCredentials() && !completes && variableDiffers(cx, setting) {
 			names = append(names, config.EnvName(setting))
 		}
 	}
 	return names
+}
+
+// checkContextVariable returns an error if another variable that the command would use contradicts
+// COORD_CONTEXT. Nothing shows which of them the user has meant.
+//
+// The current context isn't checked like this. A switch in one terminal would then stop each
+// script and cron job that names its cluster in variables.
+func (g *Globals) checkContextVariable(cx aContext) error {
+	typedElsewhere := g.from["endpoints"] == byFlag && !endpoint.Covers(cx.Endpoints, g.Endpoints, g.hasTLS() || cx.hasTLS())
+	if g.from["context"] != byVariable || g.contextDecides || typedElsewhere || g.usesSocket() {
+		return nil
+	}
+
+	typedCredentials := g.from["user"] == byFlag || g.from["token-file"] == byFlag
+	names := slices.DeleteFunc(contradictingVariables(g.context, cx), func(name string) bool {
+		if name == "COORD_ENDPOINTS" {
+			return g.from["endpoints"] != byVariable
+		}
+		return typedCredentials
+	})
+	if len(names) == 0 {
+		return nil
+	}
+	return &Error{
+		Code: ExitUsage, Err: fmt.Errorf("COORD_CONTEXT contradicts %s", phrase.List(names, "and")),
+		Why:  "context " + Pasteable(g.context) + " has other endpoints or credentials, so nothing was sent",
+		Next: "to use the context, add --context " + Pasteable(g.context) + "; otherwise unset COORD_CONTEXT",
+	}
 }
 
 // variableDiffers reports whether the variable of one of callerSettings is set, and says something
@@ -104,13 +138,14 @@ func variableDiffers(cx aContext, setting string) bool {
 	case setting == "user", setting == "password":
 		return value != cx.setting(setting)
 	case setting == "token":
-		token, _ := readToken(cx.TokenFile) // a command that needs the file reports the error
-		return envToken() != cmp.Or(token, cx.Token)
+		return envToken() != cx.token()
+	case setting == "token-file" && cx.token() != "" && cx.token() == outer.ExportedFileToken():
+		return false
 	}
 
 	files := cx.tlsFiles().Resolved()
 	own := map[string]string{"cacert": files.CA, "cert": files.Cert, "cert-key": files.Key}[setting]
-	path, _ := userfile.Path(value) // so does one that needs this
+	path, _ := userfile.Path(value) // a command that needs the file reports the error
 	return absolute(path) != cmp.Or(own, cx.setting(setting)) && (setting != "cacert" || !sameCAs(path, own))
 }
 

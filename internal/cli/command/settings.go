@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -38,6 +39,7 @@ var (
 	credentialSettings = []string{"user", "password", "token", "token-file"}
 	tlsSettings        = []string{"tls-dir", "cacert", "cert", "cert-key"}
 	callerSettings     = slices.Concat(credentialSettings, tlsSettings)
+	identitySettings   = []string{"user", "token-file", "tls-dir", "cert"} // the flags that can name a caller
 )
 
 // setting returns the field of one of callerSettings.
@@ -63,8 +65,10 @@ func (g *Globals) hasCredentials() bool {
 func (g *Globals) hasTLS() bool { return g.tls.files != certs.ClientFiles{} }
 
 // usesSocket reports whether the only endpoint is the socket of a member, which needs no token.
-func (g *Globals) usesSocket() bool {
-	return len(g.Endpoints) == 1 && strings.HasPrefix(g.Endpoints[0], "unix:")
+func (g *Globals) usesSocket() bool { return isSocket(g.Endpoints) }
+
+func isSocket(endpoints []string) bool {
+	return len(endpoints) == 1 && strings.HasPrefix(endpoints[0], "unix:")
 }
 
 // readSettings takes the settings from all their sources.
@@ -85,6 +89,10 @@ func (g *Globals) readSettings(c *cobra.Command) error {
 	if g.usesSocket() { // it must work for an operator whose token is no longer valid
 		g.token, g.tokenFile = "", ""
 		g.newToken = nil
+	} else if g.from["token"] == byVariable {
+		if err := outer.CheckTokenVariables(); err != nil {
+			return &Error{Code: ExitUsage, Err: errors.New("it is unclear which token is meant"), Why: err.Error(), Next: "or choose one with --token-file"}
+		}
 	}
 
 	g.commands, g.givenEndpoints = map[string]*cobra.Command{}, shownEndpoints(g.Endpoints)
@@ -127,11 +135,12 @@ func (g *Globals) forget(name string) {
 
 // readContext applies the context of the command, or else the settings of an outer command.
 func (g *Globals) readContext() error {
-	digest := hookContextDigest() // see StartHook
-	chosen := g.from["context"] == byVariable && digest != "" && digest != outer.Digest(os.Getenv, "COORD_CONTEXT")
+	// A program's context wins over what it has only inherited from its command.
+	chosen := g.from["context"] == byVariable && programChoseContext()
 	if chosen && g.from["endpoints"] == byVariable {
 		delete(g.from, "endpoints")
 	}
+	g.contextDecides = g.from["context"] == byFlag || (chosen && outer.InheritsIdentity())
 
 	// A command that names only its endpoints must work whatever the state of the contexts.
 	hasEndpoints := g.from["endpoints"] != byDefault
@@ -153,6 +162,9 @@ func (g *Globals) readContext() error {
 	if !known && g.context != "" && !optional {
 		return noContext(g.context, ExitUsage)
 	} else if known {
+		if err := g.checkContextVariable(cx); err != nil {
+			return err
+		}
 		g.applyContext(all, cx)
 	}
 
@@ -164,9 +176,8 @@ func (g *Globals) readContext() error {
 
 // applyContext takes from a context what the stronger sources have left open.
 func (g *Globals) applyContext(all *contexts, cx aContext) {
-	typed := g.from["context"] == byFlag
-	if typed {
-		if names := g.overrideVariables(all, cx); len(names) > 0 {
+	if g.contextDecides {
+		if names := g.overrideVariables(all, cx); len(names) > 0 && g.from["context"] == byFlag {
 			g.Warn("--context %s overrides %s", Pasteable(g.context), phrase.List(names, "and"))
 		}
 	}
@@ -175,9 +186,12 @@ func (g *Globals) applyContext(all *contexts, cx aContext) {
 	case g.from["endpoints"] == byDefault:
 		g.Endpoints, g.from["endpoints"] = slices.Clone(cx.Endpoints), byContext
 	case !endpoint.Covers(cx.Endpoints, g.Endpoints, g.hasTLS() || cx.hasTLS()):
-		g.noteUnused(cx)
+		g.contextUnused = !endpoint.Overlap(cx.Endpoints, g.Endpoints, g.hasTLS() || cx.hasTLS())
+		if g.from["context"] == byFlag && !g.usesSocket() && !g.hasCredentials() && cx.hasCredentials() {
+			g.Note("the credentials of context %s aren't sent, because it doesn't list all of --endpoints", Pasteable(g.context))
+		}
 		return
-	case typed: // the user has asked for all of it
+	case g.contextDecides: // the user has asked for all of it
 	case !cx.usable():
 		g.Note("context %s has these endpoints, but isn't used, because its token or TLS files can't be read", Pasteable(g.context))
 		return
@@ -194,18 +208,6 @@ func (g *Globals) applyContext(all *contexts, cx aContext) {
 	}
 	g.fill("tls-dir", cx.TLSDir, byContext)
 	g.takeCredentials(cx)
-}
-
-// noteUnused says so if the user has named a context, and the endpoints aren't its own.
-func (g *Globals) noteUnused(cx aContext) {
-	name := Pasteable(g.context)
-	switch {
-	case g.from["context"] == byFlag && !g.usesSocket() && !g.hasCredentials() && cx.hasCredentials():
-		g.Note("the credentials of context %s aren't sent, because it doesn't list all of --endpoints", name)
-	case g.from["context"] != byVariable || g.from["endpoints"] != byVariable:
-	case !endpoint.Overlap(cx.Endpoints, g.Endpoints, g.hasTLS() || cx.hasTLS()):
-		g.Warn("COORD_ENDPOINTS overrides COORD_CONTEXT; for the context, use --context %s", name)
-	}
 }
 
 // takeCredentials takes those of the context, unless the command has its own.
@@ -227,7 +229,7 @@ func (g *Globals) takeCredentials(cx aContext) {
 // endpoints and an account with more rights.
 func (g *Globals) applyOuter(all *contexts) bool {
 	typed := func(name string) bool { return g.from[name] == byFlag }
-	caller, ok := outer.For(g.Endpoints, g.hasTLS(), slices.ContainsFunc([]string{"user", "token-file", "tls-dir", "cert"}, typed))
+	caller, ok := outer.For(g.Endpoints, g.hasTLS(), slices.ContainsFunc(identitySettings, typed))
 	if !ok {
 		return false
 	}

@@ -19,6 +19,9 @@ func signalName(s syscall.Signal) string {
 // keepOwner makes ReplaceFiles write an existing file in place, which keeps its owner and its access control list.
 func keepOwner(*os.File, fs.FileInfo) error { return fs.ErrPermission }
 
+// mayWrite is false, because only an attempt would tell.
+func mayWrite(string) bool { return false }
+
 // isReadWrite is false, because Go doesn't replace a closed standard input on Windows.
 func isReadWrite(*os.File) bool { return false }
 

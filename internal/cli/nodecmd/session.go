@@ -102,7 +102,8 @@ func (f *sessionCommands) open(verb string) *cobra.Command {
 		Short: strings.ToUpper(verb[:1]) + verb[1:] + " a " + f.noun + " and print its id and secret",
 		Long: strings.ToUpper(verb[:1]) + verb[1:] + " a " + f.noun + ` and print its id and secret. The secret can't be shown again later.
 
--o raw prints lines for a shell to evaluate, which set COORD_SESSION and COORD_SESSION_SECRET.`,
+-o raw prints lines for a shell to evaluate, which set COORD_SESSION and COORD_SESSION_SECRET. With them comes
+COORD_SESSION_ORIGIN, which keeps commands from sending the secret to another cluster.`,
 		Example: "  coord " + f.noun + "s " + verb + " --ttl 1m\n" +
 			"  eval \"$(coord " + f.noun + "s " + verb + " --ttl 1m --name worker-1 -o raw)\"",
 		Args: command.NoArgs,
@@ -110,7 +111,11 @@ func (f *sessionCommands) open(verb string) *cobra.Command {
 			if err := command.CheckTTL("ttl", in.TTL); err != nil {
 				return command.UsageError(a.Cmd, err)
 			}
-			in.Secret, in.Previous = newSecret(), spec.Secret(os.Getenv("COORD_PREVIOUS_SECRET"))
+			previous, err := a.PreviousSecret(ctx)
+			if err != nil {
+				return err
+			}
+			in.Secret, in.Previous = newSecret(), spec.Secret(previous)
 			s, answer, err := coord.Ask(ctx, a.Client, f.Open, &in)
 			if err != nil {
 				return command.Failed(err, "%s a %s", verb, f.noun)
@@ -120,7 +125,7 @@ func (f *sessionCommands) open(verb string) *cobra.Command {
 				a.Out.JSON(answer.Body)
 			case "raw":
 				a.Out.Line("export COORD_SESSION=%s", s.ID)
-				a.Out.Line("export COORD_SESSION_SECRET=%s", s.Secret)
+				a.ExportSecret(s.Secret, answer)
 			default:
 				a.Out.Table([][]string{{"id", s.ID.String()}, {"secret", s.Secret}, {"ttl", s.TTL.String()}})
 			}

@@ -73,6 +73,20 @@ var (
 	mistyped = regexp.MustCompile(`//|[:,;]|/\.\.?(/|$)`)
 )
 
+// CheckScheme is for a client with credentials and without TLS settings. It returns an error for an
+// endpoint on another machine that has no scheme. Plain HTTP would show the credentials to the
+// network, and a guess of HTTPS would fail late in a cluster without TLS.
+func CheckScheme(s string) error {
+	e, err := Parse(s, false)
+	ip := net.ParseIP(e.Host)
+	local := strings.EqualFold(e.Host, "localhost") || ip.IsLoopback() || ip.IsUnspecified()
+	if err != nil || local || strings.Contains(s, "://") { // Parse reports its own errors
+		return nil
+	}
+	return fmt.Errorf("with credentials, the endpoint %s needs a scheme: write https://%[1]s, "+
+		"or http://%[1]s to send them unencrypted", strings.TrimSpace(s))
+}
+
 // Parse reads "host", "host:port", "http[s]://host[:port][/prefix]" or "unix:PATH". Without a scheme, secure says whether it is
 // HTTPS.
 func Parse(s string, secure bool) (Endpoint, error) {

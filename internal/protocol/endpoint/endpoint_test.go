@@ -29,3 +29,15 @@ func TestParse(t *testing.T) {
 		t.Errorf("with TLS, a:1 is %s, %v", e, err)
 	}
 }
+
+func TestCheckScheme(t *testing.T) {
+	for text, refused := range map[string]bool{
+		"n1": true, "10.0.0.1:7070": true, "[fe80::1]": true, "localhost.example": true, "127.0.0.1.example": true,
+		"http://n1": false, "https://n1": false, "unix:/run/admin.sock": false,
+		"LOCALHOST:1": false, "127.1.2.3": false, "[::1]:7070": false, "0.0.0.0": false,
+	} {
+		if err := CheckScheme(text); (err != nil) != refused {
+			t.Errorf("CheckScheme(%q) = %v, want a refusal: %t", text, err, refused)
+		}
+	}
+}

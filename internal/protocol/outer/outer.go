@@ -4,7 +4,8 @@
 //
 // They override COORD_TOKEN_FILE and its like, but only for the command's endpoints, only if the
 // program can read the file, and only while it leaves those variables as it got them. In every other
-// case, the program works as it would without them. ADR 32 has the reasons.
+// case, the program works as it would without them. The command sets no credentials in them if the
+// program has its own for this cluster. ADR 32 has the reasons.
 package outer
 
 import (
@@ -72,7 +73,7 @@ func For(endpoints []string, secure, ownIdentity bool) (c Caller, ok bool) {
 	if digests[1] == Digest(os.Getenv, TrustVariables...) {
 		c.CA = readable(CA)
 	}
-	if digests[0] == Digest(os.Getenv, IdentityVariables...) && !ownIdentity {
+	if InheritsIdentity() && !ownIdentity {
 		c.Context, c.User = os.Getenv(Context), os.Getenv(User)
 		c.TokenFile = readable(TokenFile)
 		if readable(Cert) != "" && readable(Key) == os.Getenv(Key) {
@@ -95,6 +96,13 @@ func For(endpoints []string, secure, ownIdentity bool) (c Caller, ok bool) {
 		}
 	}
 	return c, true
+}
+
+// InheritsIdentity reports whether this process runs under a command, and has left
+// IdentityVariables as it got them.
+func InheritsIdentity() bool {
+	first, _, _ := strings.Cut(os.Getenv(Digests), ",")
+	return first == Digest(os.Getenv, IdentityVariables...)
 }
 
 // Lasting reports whether a path means the same file for other processes, and later.
