@@ -23,7 +23,7 @@ type Probe func(ctx context.Context) error
 // Check runs a Probe repeatedly, starting at once. Until the first success, it runs the Probe more often: after 0.2 s,
 // 0.4 s, and so on up to Interval.
 type Check struct {
-	Name      string // appears in errors
+	Name      string // appears in errors, which every reader of the service sees, like those of Probe
 	Probe     Probe
 	Interval  time.Duration // from the end of a run to the start of the next one; default: 10 s
 	Timeout   time.Duration // for one run; default: 5 s
@@ -135,13 +135,17 @@ func (v *verdict) note(c *Check, err error) (first bool) {
 
 // HTTP returns a check that sends a GET request to a URL. The status codes 200 to 299 are a success, 429 is a warning,
 // and all others are failures. It doesn't follow redirects. With https, it verifies the certificate with the system's
-// root certificates.
+// root certificates. The check's name is the URL without credentials and query.
 func HTTP(url string) Check {
+	name, ok := publicURL(url)
+	if !ok {
+		return invalidCheck("http", "the URL isn't valid; write http://host:port/path, and percent-encode special characters in a password")
+	}
 	client := &http.Client{Transport: probing(nil), CheckRedirect: noRedirect}
-	return Check{Name: url, Probe: func(ctx context.Context) error {
+	return Check{Name: name, Probe: func(ctx context.Context) error {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 		if err != nil {
-			return err
+			return unwrapURL(err)
 		}
 		res, err := client.Do(req)
 		if err != nil {
@@ -158,6 +162,28 @@ func HTTP(url string) Check {
 	}}
 }
 
+// publicURL returns the scheme, host and path of a URL, and whether it is valid.
+func publicURL(raw string) (string, bool) {
+	u, err := url.Parse(raw)
+	if err != nil || u.Host == "" {
+		return "", false
+	}
+	public := url.URL{Scheme: u.Scheme, Host: u.Host}
+	if !strings.Contains(u.Path, "@") { // otherwise it may be the rest of a password with a slash
+		public.Path, public.RawPath = u.Path, u.RawPath
+	}
+	return public.String(), true
+}
+
+// invalidCheck returns a check that always fails. It doesn't quote its target, because secrets
+// can't be told from the rest of an invalid one.
+func invalidCheck(name, reason string) Check {
+	return Check{Name: name, Probe: func(context.Context) error { return errors.New(reason) }}
+}
+
+// onlyHostPort is the reason for an address with the credentials or the query of a URL.
+const onlyHostPort = "the address must be host:port, without credentials or a query"
+
 // probing returns a transport that makes a new connection for each request, because the check has to find out whether
 // that works.
 func probing(p *http.Protocols) *http.Transport {
@@ -166,7 +192,7 @@ func probing(p *http.Protocols) *http.Transport {
 
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
-// unwrapURL removes the method and URL from an error, because the check's name already contains them.
+// unwrapURL removes the method and URL from an error, because the URL may contain secrets.
 func unwrapURL(err error) error {
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		return e.Err
@@ -176,6 +202,9 @@ func unwrapURL(err error) error {
 
 // TCP returns a check that connects to "host:port" and closes the connection.
 func TCP(addr string) Check {
+	if strings.ContainsAny(addr, "@?") {
+		return invalidCheck("tcp", onlyHostPort)
+	}
 	return Check{Name: "tcp://" + addr, Probe: func(ctx context.Context) error {
 		c, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
 		if err != nil {
@@ -188,6 +217,9 @@ func TCP(addr string) Check {
 // GRPC returns a check that calls grpc.health.v1.Health at "host:port", without TLS. service is the name of a gRPC
 // service, or "" for the whole server. SERVING is a success, and everything else a failure.
 func GRPC(addr, service string) Check {
+	if strings.ContainsAny(addr, "@?") {
+		return invalidCheck("grpc", onlyHostPort)
+	}
 	var p http.Protocols
 	p.SetUnencryptedHTTP2(true)
 	client := &http.Client{Transport: probing(&p), CheckRedirect: noRedirect}

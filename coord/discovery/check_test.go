@@ -99,8 +99,33 @@ func TestHTTP(t *testing.T) {
 	if got := run(t, HTTP(s.URL)); !strings.Contains(got, "connect") {
 		t.Error(got)
 	}
-	if got := run(t, HTTP("::")); !strings.Contains(got, "missing protocol scheme") {
+	if got := run(t, HTTP("::")); !strings.Contains(got, "the URL isn't valid") {
 		t.Error(got)
+	}
+}
+
+// TestChecksPublishNoSecrets: every reader of a service sees the error of a check.
+func TestChecksPublishNoSecrets(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, password, _ := r.BasicAuth(); password == "SECRET" && r.FormValue("key") == "SECRET" {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	}))
+	host := s.Listener.Addr().String()
+	full := "http://monitor:SECRET@" + host + "/health?key=SECRET#SECRET"
+	if got, want := run(t, HTTP(full)), s.URL+"/health: 503 Service Unavailable"; got != want {
+		t.Errorf("HTTP(%q) fails with %q, want %q", full, got, want)
+	}
+
+	s.Close()
+	for i, c := range []Check{
+		HTTP(full), HTTP("http://SECRET@" + host), HTTP("http://monitor:SECRET/x@" + host), HTTP("http://monitor:SECRET%zz@" + host),
+		HTTP("monitor:SECRET@" + host), HTTP(s.URL + "/SECRET@web"), HTTP("ftp://monitor:SECRET@" + host),
+		TCP("monitor:SECRET@" + host), TCP(host + "?key=SECRET"), GRPC("monitor:SECRET@"+host, ""),
+	} {
+		if got := run(t, c); strings.Contains(got, "SECRET") {
+			t.Errorf("check %d fails with %q, want no secret", i, got)
+		}
 	}
 }
 
