@@ -242,10 +242,6 @@ func (l line) argumentHint(c *cobra.Command) []string {
 // misread returns a warning for each word that is accepted in another meaning, as -endpoints=A is
 // read as -e ndpoints=A. Scripts may rely on that reading, so it isn't an error.
 func (l line) misread() (warnings []string) {
-	if l.named.Name() == "watch" && l.hasPattern() { // a watch also accepts a name that doesn't exist
-		warnings = append(warnings, noPatterns)
-	}
-
 	for _, typed := range l.flags {
 		_, isGuess := findGuess(l.named, typed)
 		if typed[1] == '-' || (!isGuess && !slices.Contains(flagNames(l.named), typed[1:])) {
