@@ -100,6 +100,9 @@ func (m *machine) setACL(c *caller, x *op.SetACL) op.Result {
 		}
 	}
 	if err == nil {
+		err = m.checkKeyACL(c, x.Path, x.ACL)
+	}
+	if err == nil {
 		err = m.checkBudget(1, eventBytes(x.Path))
 	}
 	if err != nil {

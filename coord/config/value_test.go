@@ -306,8 +306,14 @@ func TestHiddenValue(t *testing.T) {
 	inBubble(t, 1, func(t *testing.T, cluster *coordtest.Cluster) {
 		ann := cluster.Client(t, coord.WithBasicAuth("ann", "pw"))
 		set(t, ann, "limit=20", "key=secret")
-		hide := &op.SetACL{Path: "/config/shop/key", ACL: []op.ACL{{Perms: op.AllPerm, Scheme: "auth"}}, Version: op.AnyVersion}
-		clustertest.Must(ann.Conn().Do(t.Context(), hide))
+		allow := func(path string, acl []op.ACL) {
+			clustertest.Must(ann.Conn().Do(t.Context(), &op.SetACL{Path: path, ACL: acl, Version: op.AnyVersion}))
+		}
+		// A key can only become hidden if its configuration gets more readers.
+		onlyAnn := []op.ACL{{Perms: op.AllPerm, Scheme: "auth"}}
+		allow("/config/shop", onlyAnn)
+		allow("/config/shop/key", onlyAnn)
+		allow("/config/shop", op.OpenACL)
 		if _, err := config.Set(t.Context(), cluster.Client(t), "shop", map[string]string{"limit": "50"}); !errors.Is(err, coord.ErrDenied) {
 			t.Error(err)
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/internal/protocol/platform"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 )
@@ -233,6 +234,23 @@ var doctorDrills = map[string]struct {
 		d.queue("a; b", 1)
 		d.finds(2, "warning [lock-waiters] 1000 clients wait for the lock a; b\ncoord locks show 'a; b'\ncoord locks break --token TOKEN 'a; b'")
 		d.must("coord locks break 'a; b' -y")
+	}},
+	"config-key": {1, func(_ *drill, n *drillNode) { n.cfg.Replica.MaxLevel = stateversion.WholeConfigs - 1 }, func(d *drill) {
+		d.must("coord rules set / x509:CN=ops=admin")
+		d.must("coord config set shop key=1 pin=2")
+		d.must("coord set /config/users/ann x -p")
+		for _, path := range []string{"/config/shop", "/config/users/ann"} {
+			d.must("coord rules set " + path + " x509:CN=ann=read")
+		}
+		d.must("coord acls set /config/users/ann x509:CN=ann:r -y")
+		d.findsNothing()
+
+		d.must("coord rules set /config/shop/key x509:CN=ops=admin")
+		d.must("coord acls set /config/shop/pin x509:CN=ops:r -y")
+		d.finds(2, "warning [config-key] the rule of /config/shop/key doesn't hide its value\ncoord rules rm /config/shop/key\n"+
+			"warning [config-key] the ACL of /config/shop/pin doesn't hide its value\ncoord acls show /config/shop\nproblems: 2")
+		d.must("coord rules rm /config/shop/key")
+		d.must("coord acls set /config/shop/pin world:anyone:cdrwa")
 	}},
 	"lock-schemes": {1, nil, func(d *drill) {
 		d.must("coord locks acquire /app/db --owner ann --ttl 1h")

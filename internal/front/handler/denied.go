@@ -3,18 +3,24 @@ package handler
 import (
 	"slices"
 
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/op"
 )
 
 // nameACL returns res, or a copy with the reason for a denial that only the operation shows.
 // From the error's path alone, Guard.Explain would ask for a rule that doesn't help.
+// It also explains why a key of a configuration can't be protected.
 func nameACL(o op.Op, res *op.Result) *op.Result {
-	if res.Err == nil || res.Err.Code != op.Denied || res.Err.Path == "" {
+	if res.Err == nil || res.Err.Path == "" || (res.Err.Code != op.Denied && res.Err.Code != op.InvalidConfig) {
 		return res
 	}
 
 	out, e := *res, *res.Err
 	out.Err = &e
+	if e.Code == op.InvalidConfig {
+		e.Detail = recipenode.ExplainKey(&e)
+		return &out
+	}
 	if t, ok := o.(*op.Txn); ok {
 		branch := t.Then
 		if res.Else {

@@ -174,6 +174,7 @@ func (r *Recorder) Report(auth []op.Identity) *health.Vitals {
 		v.Largest, v.Restricted = c.largest(), !c.administers()
 		v.Tokens, v.TokensHidden = c.tokens()
 		v.BusyWriters = c.busyWriters(r.Metrics.BusyWriters())
+		v.ExposedKeys = c.exposedKeys()
 		v.Retries = c.retryUse()
 		v.OldSubjects = c.oldSubjects(r.Renamed())
 		if c.administers() {

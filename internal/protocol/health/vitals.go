@@ -39,6 +39,8 @@ type Vitals struct {
 	MixedLocks       []MixedLock `json:"mixed_locks,omitempty" doc:"up to 10 directories in which a ZooKeeper client meets lock nodes of another naming scheme"`
 	ImportedSessions int         `json:"imported_sessions,omitempty" doc:"number of sessions that were imported from ZooKeeper"`
 
+	ExposedKeys []ExposedKey `json:"exposed_keys,omitempty" doc:"up to 100 keys of configurations whose rule or ACL doesn't hide their value; only for administrators"`
+
 	Conditions []op.MemberCondition `json:"conditions,omitempty" doc:"as in /v1/cluster, after the member has checked its files again"`
 
 	Recurring []Recurrence   `json:"recurring,omitempty" doc:"the conditions that keep coming back"`
@@ -58,6 +60,12 @@ type OldSubject struct {
 	Text     string `json:"text,omitempty" doc:"the id of the entry"`
 	Identity string `json:"identity,omitempty" doc:"the id of the certificate"`
 	Partial  bool   `json:"partial" doc:"the text drops a part of the subject, and doesn't match from state version 3 on"`
+}
+
+// ExposedKey is a key of a configuration that has its own rule or ACL, although the versions show its value.
+type ExposedKey struct {
+	Path string `json:"path"`
+	Rule bool   `json:"rule" doc:"the key has a rule; otherwise an ACL"`
 }
 
 // HotPath is a node that clients read often.

@@ -1,6 +1,6 @@
-// Package recipenode has what recipes and members must agree on about jobs, double barriers and
-// latches. Decisions of the state machine depend on it, so a change needs a new state version.
-// The packages once and barrier in internal/recipe describe the layouts.
+// Package recipenode has what recipes and members must agree on about jobs, double barriers,
+// latches and configurations. Decisions of the state machine depend on it, so a change needs a new
+// state version. The packages once, barrier and appconfig in internal/recipe describe the layouts.
 package recipenode
 
 // The directory of all jobs, and the names of a job's nodes.

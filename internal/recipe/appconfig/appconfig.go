@@ -37,13 +37,14 @@ import (
 	"unicode/utf8"
 
 	"github.com/coord-kv/coord/internal/protocol/encode"
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
 
 // Dir is the directory of all configurations.
-const Dir = "/config"
+const Dir = recipenode.ConfigDir
 
 // Limits of one application.
 const (
@@ -53,7 +54,7 @@ const (
 	KeptBytes   = 4 << 20   // size of the values of all stored versions
 	maxEncoded  = 1 << 20   // encoded size of the values of one version, which must fit into a node
 	maxNote     = 512       // maximum size of an author or comment in bytes
-	historyName = ".history"
+	historyName = recipenode.Versions
 	valuesName  = "values"
 )
 

@@ -1,0 +1,21 @@
+package doctor
+
+import (
+	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/op"
+)
+
+func configKeys(c *Cluster) (all []health.Finding) {
+	for _, k := range c.newest().ExposedKeys {
+		what := "ACL"
+		remove := step("if the key stays, give it the ACL of its configuration with coord acls set", "coord", "acls", "show", op.Parent(k.Path))
+		if k.Rule {
+			what, remove = "rule", step("then remove the rule, once the key is gone or needs no protection", "coord", "rules", "rm", k.Path)
+		}
+		all = append(all, finding(condition.Warning,
+			"the "+what+" of "+k.Path+" doesn't hide its value: the versions of "+op.Parent(k.Path)+" show it to their readers",
+			step("if it is a secret, move the key to a separate configuration with its own rule, and change the secret"), remove))
+	}
+	return all
+}
