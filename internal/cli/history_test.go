@@ -239,11 +239,20 @@ func TestClearConfiguration(t *testing.T) {
 	playUndo(t, `
 		config set pay key=SECRET
 		config set pay key=other
-		history clear /config/pay/key => coord rm -R /config/pay/.history && coord history clear /config/pay\n
+		config set shop limit=1
+		set /config/topics/orders x -p
+		history clear /config/topics/orders => ^erased the history
+		history clear /config/pay/key => ^coord: erased the journal.*coord rm -R /config/pay/.history && coord history clear /config/pay\nexit 4
+		history /config/pay/key => ^TIME[^\n]*\n[^\n]*history_cleared[^\n]*\nthe history reaches
+		history clear /config/pay => coord rm -R /config/pay/.history && .*exit 4
+		history clear /config/pay/.history => coord rm -R /config/pay/.history && .*exit 4
+		history clear /config => the versions of /config/pay and /config/shop show them.*exit 4
+		history clear / => the versions of /config/pay and /config/shop show them.*exit 4
 		rm -R /config/pay/.history
-		history clear /config/pay/key => may have the value too
+		history clear /config/pay/key => deleted versions of /config/pay.*coord history clear /config/pay\nexit 4
 		history clear /config/pay => ^erased the history of /config/pay\nthe write-ahead log
-		history /config/pay -R => ^TIME[^\n]*\n[^\n]*history_cleared[^\n]*\nthe history reaches
+		history /config/pay -R => ^TIME[^\n]*\n([^\n]*history_cleared[^\n]*\n)+the history reaches
+		history clear /config/pay/key => ^erased the history
 		config set pay key=third
 		config history pay key => ^[^\n]*\n3 [^\n]*third[^\n]*\nexit`)
 }
