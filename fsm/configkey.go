@@ -30,7 +30,8 @@ func refuseKey(path string) *op.Error { return &op.Error{Code: op.InvalidConfig,
 // checkKeyACL returns an error if a valid ACL would hide a key of a configuration.
 func (m *machine) checkKeyACL(c *caller, path string, list []op.ACL) *op.Error {
 	if app := m.versionedApp(path); app != nil {
-		if list, _ = resolveACL(list, c.auth); recipenode.Hides(list, app.acl().List) {
+		resolved, _ := resolveACL(list, c.auth)
+		if recipenode.Hides(resolved, app.acl().List) {
 			return refuseKey(path)
 		}
 	}
