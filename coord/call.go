@@ -269,8 +269,9 @@ func Metadata(data []byte) SessionOption {
 // from before a crash, opening the new session ends it in the same step. Other clients then don't have to wait until it
 // expires.
 //
-// This requires the Secret of the old session as previous, or the same user that opened it. Otherwise the error is
-// ErrDenied.
+// Each account has its own identities, and needs no previous. Callers without an account share
+// theirs. They need the Secret of the old session as previous, or the certificate or password that
+// opened it. Otherwise the error is ErrDenied.
 func Identity(instance string, previous []byte) SessionOption {
 	return sessionOption(func(o *frame.Open) { o.Identity, o.ProofSecret = instance, previous })
 }

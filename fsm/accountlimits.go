@@ -73,7 +73,7 @@ func (s *state) checkSessions(r *op.Request) *op.Error {
 	}
 
 	// None of these adds a session that counts.
-	_, takesOver := s.identities.Get(x.Identity)
+	_, takesOver := s.predecessor(x, r.Auth)
 	_, repeats := s.Answer(r)
 	if forRequest := r.Session != 0 && r.Claim != 0; takesOver || repeats || forRequest {
 		return nil

@@ -55,10 +55,11 @@ func dump(s *state) string {
 		}
 		b.WriteString("\n")
 	}
-	for _, k := range sorted(s.identities.Snapshot().All()) {
-		id, _ := s.identities.Get(k)
-		fmt.Fprintf(&b, "identity %q %s\n", k, id)
+	identities := map[string]op.SessionID{}
+	for k, id := range s.identities.Snapshot().All() {
+		identities[fmt.Sprintf("%q", k)] = id
 	}
+	fmt.Fprintf(&b, "identities %v\n", identities)
 	holders := map[string]int64{}
 	for h, n := range s.keyCounts.Snapshot().All() {
 		holders[fmt.Sprintf("%q", h)] = n

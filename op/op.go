@@ -295,8 +295,9 @@ type Lead struct {
 // send.
 type Hash [32]byte
 
-// OpenSession opens a session. If a live session has the same Identity (not empty), the request ends it. For that,
-// Proof must be the hash of its secret, or the same principal must have opened it. Otherwise the error is denied.
+// OpenSession opens a session. If a live session has the same Identity (not empty), the request
+// ends it. For that, Proof must be the hash of its secret, or the same principal must have opened
+// it. Otherwise the error is denied. From state version 12 on, each account has its own identities.
 type OpenSession struct {
 	Secret   Hash
 	Timeout  time.Duration // is adjusted to the range from Limits.SessionMin to SessionMax

@@ -47,8 +47,9 @@ func newSessionRoutes(path, noun, open, read, update, end, keepAlive string) Ses
 			Method: "POST", Path: path, ID: open, Headers: Headers{[]string{"idempotencyKey"}, writeAnswer, false},
 			Summary: "Open a " + noun,
 			Detail: "Only this response has the secret. To make a retry safe, send an `Idempotency-Key` and a `secret` of your own.\n\n" +
-				"With `identity`, the live session of the same identity ends at the same time. This needs its secret, or the credentials " +
-				"that opened it. So a program that restarts needn't wait until its old session expires.\n\n" +
+				"With `identity`, the live session of the same identity ends at the same time, so a program that restarts needn't wait " +
+				"until it expires. Each account has its own identities. Callers without an account share theirs, and need the " +
+				"old session's secret, or the credentials that opened it.\n\n" +
 				"A `ttl` above the limit `session_max` is refused. With `Prefer: handling=lenient`, it is lowered instead, so go by the `ttl` in the response.",
 			Status: 201, Answer: "The " + noun + " is open.", Location: true,
 		}),

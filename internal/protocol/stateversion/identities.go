@@ -1,0 +1,4 @@
+package stateversion
+
+// AccountIdentities lets sessions of different accounts have the same identity.
+const AccountIdentities = 12
