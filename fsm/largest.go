@@ -49,8 +49,23 @@ func (v *View) LargestIn(path string, byNodes bool, auth []op.Identity) room.Use
 
 	u, amount := largest(path, auth, measure)
 	u.RefusesWorkers = u.Kind == room.Items && s.stateVersion < stateversion.Reserves && op.Within(u.Path+queuenode.Claims, path)
+	u.MayNotKill = u.Kind == room.Ephemerals && !s.May(op.Root, auth, op.Admin)
 	u.Amount = phrase.Plural(int(amount), unit)
+	if u.Kind == room.Nodes {
+		u.Kind = s.kindOfNodes(u.Path, auth)
+	}
 	return u
+}
+
+// kindOfNodes refines room.Nodes for the subtree at path, so that the advice suits the caller.
+func (s *state) kindOfNodes(path string, auth []op.Identity) room.Kind {
+	switch n, err := s.node(path, auth, op.Read); {
+	case err != nil, path == op.Root: // the root stands for a subtree that can't be named
+		return room.Hidden
+	case n.sequence() != nil: // it may be the queue of a ZooKeeper client
+		return room.Nodes
+	}
+	return room.Keys
 }
 
 // SessionsOf names the client whose share of the sessions a caller uses. name is that of most of its sessions, as far as a sample

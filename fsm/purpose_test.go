@@ -103,7 +103,7 @@ func TestLargest(t *testing.T) {
 		{[]string{"create /queues/q/items/99-1 big=200000 parents=1", "session=@a create /queues/q/claims/99-1 kind=ephemeral parents=1"},
 			"The largest part (0.2 MiB) is the backlog of the queue q: start its workers, which can still receive items"},
 		{[]string{"create /queues/q/items/99-1 big=200000 parents=1", "create /queues/q/claims/due-1 kind=ttl ttl=1h parents=1"},
-			"The largest part (0.2 MiB) is the delayed items of the queue q: workers get them only when they are due; raise the limit, " +
+			"The largest part (0.2 MiB) is the delayed items of the queue q: workers get them only when they are due; have the limit raised, " +
 				"or list them with coord queues show q, and delete some with coord queues cancel q ID"},
 		{[]string{"create /config/shop/.history/1 big=200000 parents=1"}, "The largest part (0.2 MiB) is the versions of the configuration shop: " +
 			"unless you need a rollback, coord rm -R /config/shop/.history deletes them, and keeps the values"},
@@ -130,6 +130,23 @@ func TestLargestForTeam(t *testing.T) {
 	s.play("as=super create /secret/plan big=900000")
 	if got := largest("shop"); got != op.Root {
 		t.Errorf("a team learns %q, although an ACL keeps it from listing the parent", got)
+	}
+}
+
+// TestQuotaAdviceSuitsCaller: the advice names no command that the caller may not run.
+func TestQuotaAdviceSuitsCaller(t *testing.T) {
+	s := newScenario(t, "session=@a create /shop/1 big=200 kind=ephemeral parents=1",
+		"as=super set_rule / acl=rwcda+x509:ops", "as=super set_rule /shop acl=rwcd+x509:shop")
+	for caller, want := range map[string]string{"ops": room.EndSessions, "shop": room.StopPrograms} {
+		got := s.m.View().LargestIn("/shop", false, []op.Identity{{Scheme: "x509", ID: caller}}).String()
+		if !strings.HasSuffix(got, want) {
+			t.Errorf("%s gets the advice %q; want %q", caller, got, want)
+		}
+	}
+
+	s.play("as=super create /shop/hidden big=9000 acl=c+world:anyone")
+	if got := s.m.View().LargestIn("/shop/hidden", false, []op.Identity{{Scheme: "x509", ID: "shop"}}).String(); strings.Contains(got, "coord ") {
+		t.Errorf("for a node that it may not list, a team gets the advice %q; want no command", got)
 	}
 }
 

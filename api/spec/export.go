@@ -21,7 +21,7 @@ type Export struct {
 	ForRestore bool   `json:"for_restore" doc:"add the next sequence number of each directory, and write the delays of queues with the time that is left"`
 	ZooKeeper  bool   `json:"zookeeper" doc:"mark the containers and ACLs of ZooKeeper's clients, so that they behave the same after an import; coord export does"`
 
-	PrefixQuotas bool `json:"prefix_quotas" doc:"add the quotas of the prefixes in the subtree, unless the state is an older one; coord export does"`
+	PrefixQuotas bool `json:"prefix_quotas" doc:"add the quotas of the prefixes in the subtree, if the caller is an administrator and the state is the current one; coord export asks for them"`
 }
 
 // Check reports an unknown format or an invalid moment.

@@ -24,6 +24,59 @@ func TestPrefixQuotaAsTeam(t *testing.T) {
 	}
 }
 
+// TestAdviceAtQuota: a team may run what the error advises, and only a queue has workers.
+func TestAdviceAtQuota(t *testing.T) {
+	secure(t, startMember(t))
+	shop := outputOf(t, "teams add shop")
+	as(t, shop, "counters add shop-a", "queues push shop-jobs a", "set -p /shop/keys/a x", "create -p /shop/list/n- x --sequence")
+	for _, quota := range []string{"/counters/shop- --prefix", "/queues/shop- --prefix", "/shop/keys", "/shop/list"} {
+		outputOf(t, "quotas set "+quota+" --hard-count 1")
+	}
+	outputOf(t, "limits sessions=1")
+
+	t.Setenv("COORD_TOKEN", shop)
+	outputOf(t, "leases grant --ttl 1h")
+	for line, want := range map[string]string{
+		"counters add shop-b":               "list the recipes with coord counters ls",
+		"queues push shop-jobs b":           "start its workers",
+		"set /shop/keys/b x":                "is /shop/keys: list it with coord ls",
+		"create /shop/list/n- x --sequence": "start its consumers",
+		"leases grant --ttl 1h":             "Have the limit raised, or stop the programs",
+	} {
+		r := expectParts(t, line, 1, want)
+		rest := strings.Replace(r.err, want, "", 1)
+		if strings.Contains(rest, "workers") || strings.Contains(rest, "consumers") {
+			t.Errorf("coord %s: got\n%swant workers only for a queue", line, r.show())
+		}
+	}
+}
+
+// TestDeployerImportsOwnExport: an export has the quotas of prefixes only if its caller may set them.
+func TestDeployerImportsOwnExport(t *testing.T) {
+	start := func() (deployer string) {
+		t.Setenv("COORD_TOKEN", "")
+		secure(t, startMember(t))
+		deployer = outputOf(t, "accounts add deployer")
+		outputOf(t, "rules set /config deployer=write")
+		return deployer
+	}
+
+	deployer := start()
+	outputOf(t, "teams add shop")
+	outputOf(t, "config set shop-web colour=blue")
+	administrators := outputOf(t, "export /config")
+	t.Setenv("COORD_TOKEN", deployer)
+	own := outputOf(t, "export /config")
+
+	t.Setenv("COORD_TOKEN", start())
+	r := execute(t.Context(), administrators, "import", "/config", "-", "-y")
+	if r.code != 6 || !strings.Contains(r.err, "only an administrator may change the quota of a prefix") {
+		t.Errorf("importing an administrator's export: got\n%swant the reason of the denial", r.show())
+	}
+	succeed(t, own, "import", "/config", "-", "-y")
+	expectParts(t, "config get shop-web", 0, "blue")
+}
+
 // TestVersionsGiveWayOnce: a repeated request gets the version of the first one, although that has
 // needed further attempts, and even if the configuration is gone.
 func TestVersionsGiveWayOnce(t *testing.T) {

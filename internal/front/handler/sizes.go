@@ -154,6 +154,9 @@ func describeSessions(v *fsm.View, who *access.Caller, e *op.Error) string {
 	if name != "" {
 		text += fmt.Sprintf(". Most of them have the name %q", name)
 	}
+	if !v.May(op.Root, who.Auth, op.Admin) {
+		return text + ". Have the limit raised, or " + room.StopPrograms
+	}
 	return text + ". Raise the limit with coord limits sessions=N, or " + room.EndSessions
 }
 

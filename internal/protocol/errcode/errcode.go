@@ -339,9 +339,9 @@ var table = map[op.Code]Info{
 	},
 	op.QuotaExceeded: {
 		Title: "A quota is used up", Status: 507, Exit: 1, ZooKeeper: -125,
-		HTTP:    "Start the workers of a backlog, delete what is not needed any more, or raise the quota: with PUT ?quota, or PUT /v1/prefix-quotas/{path} for a prefix.",
-		Command: "start the workers of a backlog, delete what is not needed, or have the quota raised",
-		Go:      "Start the workers of a backlog, delete what is not needed any more, or raise the quota.",
+		HTTP:    "Make room, or have the quota raised: with PUT ?quota, or PUT /v1/prefix-quotas/{path} for a prefix.",
+		Command: "make room, or have the quota raised",
+		Go:      "Make room, or have the quota raised.",
 	},
 	op.NoSpace: {
 		Title: "A disk or the memory for data is full, so writes are refused", Status: 507, Exit: 5, ZooKeeper: -125, Retry: Eventually,

@@ -20,6 +20,11 @@ const (
 	Sessions
 	Responses
 
+	// Below the quota of a node:
+
+	Keys   // Nodes that are no queue
+	Hidden // Nodes that the caller may not list
+
 	// Below the quota of a prefix:
 
 	Recipe  // the one at Path, which has no better way to make room than its removal
@@ -34,11 +39,14 @@ type Use struct {
 	Amount string // such as "1.5 MiB" or "300 nodes"
 
 	RefusesWorkers bool // the limit is a quota, and the state version has no reserve for receipts yet
+	MayNotKill     bool // the limit is a quota, and the caller may not end the sessions of others
 }
 
-// EndSessions and ExpireResponses are the next steps if sessions or stored responses take the room.
+// These are the next steps if sessions or stored responses take the room. StopPrograms replaces
+// EndSessions for a caller that is no administrator.
 const (
 	EndSessions     = "find them with coord sessions ls and coord leases ls, and end them with coord sessions close --kill or coord leases revoke --kill"
+	StopPrograms    = "stop the programs that no longer need theirs"
 	ExpireResponses = "they expire after key_window, which coord limits key_window=DURATION shortens"
 )
 
@@ -46,14 +54,22 @@ const (
 func (u Use) String() string {
 	name := op.Base(u.Path)
 	// An unknown directory may be the queue of a ZooKeeper client, so the step has no command that deletes it.
-	what, step := u.Path, "if it is a backlog, start its consumers; otherwise list it with coord ls "+u.Path+", and delete what is no longer needed"
+	prune := "list it with coord ls " + u.Path + ", and delete what is no longer needed"
+	what, step := u.Path, "if it is a backlog, start its consumers; otherwise "+prune
 	switch u.Kind {
 	case Nodes:
 		if u.Path == op.Root {
 			return "Find the largest subtree with coord doctor. If it is a backlog, start its consumers; otherwise delete what is no longer needed"
 		}
+	case Keys:
+		step = prune
+	case Hidden:
+		return "To make room, delete what is no longer needed"
 	case Ephemerals:
 		what, step = "the ephemeral nodes in "+u.Path, "they end with their sessions; "+EndSessions
+		if u.MayNotKill {
+			step = "they end with their sessions; " + StopPrograms
+		}
 	case Items:
 		what, step = "the backlog of the queue "+name, "start its workers, which can still receive items"
 		if u.RefusesWorkers {
@@ -61,7 +77,7 @@ func (u Use) String() string {
 		}
 	case DelayedItems:
 		what = "the delayed items of the queue " + name
-		step = "workers get them only when they are due; raise the limit, or list them with coord queues show " + name +
+		step = "workers get them only when they are due; have the limit raised, or list them with coord queues show " + name +
 			", and delete some with coord queues cancel " + name + " ID"
 	case FailedItems:
 		what, step = "the failed items of the queue "+name, "coord queues drop "+name+" --all deletes them"
@@ -81,6 +97,10 @@ func (u Use) String() string {
 	return fmt.Sprintf("The largest part (%s) is %s: %s", u.Amount, what, step)
 }
 
+// listRecipes names the recipe's own command, because a team may not list the directory.
 func listRecipes(dir string) string {
-	return "list the recipes with coord ls " + dir + ", and delete those that are no longer needed"
+	if dir == "/fences" || dir == "/double-barriers" { // no command lists these
+		return "delete the recipes that are no longer needed"
+	}
+	return "list the recipes with coord " + op.Base(dir) + " ls, and delete those that are no longer needed"
 }
