@@ -21,7 +21,7 @@ var (
 	ListTargets = newRoute[TargetQuery, []ScrapeTarget](Info{
 		Method: "GET", Path: "/v1/targets", ID: "listTargets", Group: "services", Headers: Reading,
 		Summary: "List instances for the HTTP service discovery of Prometheus",
-		Detail:  "Without `service`, services that the caller may not read are left out.",
+		Detail:  "Without `service`, services that the caller may not read are left out. If the rules let it read none at all, the error is `denied`.",
 		Answer:  "A list with one object for each instance, by service and ID: `targets` has its address and port, and `labels` the rest.",
 	})
 	ReadInstance = newRoute[InstanceName, Instance](Info{

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 )
@@ -24,6 +25,12 @@ func ListTargets(ctx context.Context, x Request, in *spec.TargetQuery) (*[]spec.
 		return err
 	}
 	if len(in.Services) == 0 {
+		// Prometheus keeps its targets after an error, but drops them all at an empty list.
+		if !mayReadSomeService(x.State().Access(), x.Auth()) {
+			return nil, op.Errorf(op.Denied, "no rule lets you read a service; an administrator can grant read on %s, "+
+				"or on some of its services", discovery.Dir)
+		}
+
 		_, err := eachName(x, discovery.Dir, spec.Page{}, func(name string) error {
 			if discovery.CheckName(name) != nil {
 				return nil // a node that is no service
@@ -38,6 +45,20 @@ func ListTargets(ctx context.Context, x Request, in *spec.TargetQuery) (*[]spec.
 		}
 	}
 	return &out, nil
+}
+
+// mayReadSomeService depends only on the rules: a team whose last instance has gone must get an
+// empty list, or Prometheus would keep that instance.
+func mayReadSomeService(a *fsm.Access, auth []op.Identity) bool {
+	if a.Allows(discovery.Dir, auth, op.Read) {
+		return true
+	}
+	for r := range a.Rules() {
+		if op.Parent(r.Path) == discovery.Dir && a.Allows(r.Path, auth, op.Read) {
+			return true
+		}
+	}
+	return false
 }
 
 func targetOf(x *discovery.Instance) spec.ScrapeTarget {
