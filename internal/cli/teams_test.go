@@ -130,6 +130,7 @@ func TestTeamsInterrupted(t *testing.T) {
 		for _, dir := range rulekey.RecipeDirs {
 			outputOf(t, "rules set /"+dir+"/shop- --prefix shop=write bank=write")
 		}
+		outputOf(t, "rules set /queues/shop-jobs shop=write bank=write")
 		_, cutRemoval := interrupted(t, "teams rm shop -y", n)
 		execute(t.Context(), "", "teams", "rm", "shop", "-y") // it finds no team if the last write has arrived
 		if got := teamParts(t) + outputOf(t, "ls -R /"); !strings.HasPrefix(got, without) || strings.Contains(got, "shop") {
@@ -197,6 +198,71 @@ func TestTeamsSpareTeamWithoutAccount(t *testing.T) {
 	expectParts(t, "rules ls", 0, "/queues/shop-eu-")
 
 	expectParts(t, "teams rm shop-eu -y", 0, "/queues/shop-eu-jobs")
+}
+
+// TestTeamsSpareRecipesOfOthers: the nearest rule of a whole recipe says whose it is, also if the
+// team's account is gone.
+func TestTeamsSpareRecipesOfOthers(t *testing.T) {
+	for _, first := range []string{"whoami", "accounts rm shop"} {
+		t.Run(first, func(t *testing.T) {
+			secure(t, startMember(t))
+			outputOf(t, "teams add shop")
+			as(t, os.Getenv("COORD_TOKEN"),
+				"accounts add bank",
+				"rules set /queues/shop-refunds bank=write",
+				"rules set /queues/shop- bank=write", // a recipe that has the prefix as its name
+				"rules set /queues/shop-b- --prefix bank=write",
+				"quotas set /queues/shop-b- --prefix --hard-count 99",
+				"rules set /queues/shop-b-gone shop=write",
+				"rules set /queues/shop-gone/items bank=read",
+				"rules set /queues/shop-open-gone anyone=write",
+				"rules set /shop/gone bank=write",
+				"set -p /shop/gone x", "set -p /history/queues/shop-refunds x", "set -p /history/queues/shop-gone x",
+				"queues push shop-refunds a", "queues push shop- a", "queues push shop-b-jobs a",
+				"queues push shop-b-gone a", "queues push shop-gone a", "queues push shop-open-gone a",
+				first)
+
+			expectParts(t, "teams rm shop -y", 0, "/queues/shop-refunds stays, because its rule names only others: bank=write")
+			expectParts(t, "ls -R /", 0, "/queues/shop-refunds/items/", "/queues/shop-/items/", "/queues/shop-b-jobs/items/", "/history/queues/shop-refunds")
+			expectParts(t, "rules ls", 0, "/queues/shop-refunds", "/queues/shop-b-")
+			expectParts(t, "quotas ls", 0, "/queues/shop-b-")
+			if left := teamParts(t) + outputOf(t, "ls -R /"); strings.Contains(left, "gone") || strings.Contains(left, "/queues/shop- (prefix)") {
+				t.Errorf("parts of the team are left:\n%s", left)
+			}
+
+			expectParts(t, "teams add shop", 4, "the name is in use")
+		})
+	}
+}
+
+// TestTeamsTargets: the rules decide between an error and an empty list, and the instances don't.
+func TestTeamsTargets(t *testing.T) {
+	secure(t, startMember(t))
+	token := outputOf(t, "accounts add prometheus")
+	for _, test := range []struct {
+		rule, grant string
+		want        int
+	}{
+		{"/app", "read", 403},
+		{"/services/web", "cdw", 403},
+		{"/services/web/one", "read", 403},
+		{"/services/web", "read", 200},
+		{"/services/shop- --prefix", "read", 200},
+		{"/services", "read", 200},
+	} {
+		outputOf(t, "rules set "+test.rule+" prometheus="+test.grant)
+		req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, os.Getenv("COORD_ENDPOINTS")+"/v1/targets", nil)
+		req.Header.Set("Authorization", "Bearer "+token)
+		res, err := http.DefaultClient.Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		res.Body.Close()
+		if res.StatusCode != test.want {
+			t.Errorf("with %s on %s, GET /v1/targets has the status %d; want %d", test.grant, test.rule, res.StatusCode, test.want)
+		}
+		outputOf(t, "rules rm "+test.rule)
+	}
 }
 
 func TestTeamsRemoveFrozenTeam(t *testing.T) {

@@ -5,7 +5,7 @@ func init() {
 	const dir = "internal/cli/admincmd/"
 	bugs = append(bugs, []bug{
 		{"teams-second-token", "a second add makes another token", []edit{
-			{dir + "teamadd.go", `if len(s.account.Tokens) > 0 {`, `if false {`},
+			{dir + "teamadd.go", `if s.hasToken() {`, `if false {`},
 		}, "internal/cli:TestScenarios/teams"},
 		{"teams-quota-stops-team", "a second add sets a quota below the team's data", []edit{
 			{dir + "teamlimits.go", `return used > limit/2`, `return false`},

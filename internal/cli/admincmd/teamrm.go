@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/manual"
+	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -23,7 +25,7 @@ func removeTeam(g *command.Globals) *cobra.Command {
 		Use:   "rm TEAM",
 		Short: "Remove a team with its account, sessions, data, quotas and rules",
 		Long: `Remove a team with its account, sessions, data, quotas and rules. Stop its programs first, because their locks pass
-on at once.
+on at once. A recipe with the team's prefix stays if its own rule names only other accounts.
 
 The command lists all that, with whatever other accounts may use, and asks. Without a terminal, it only lists, unless
 you add -y. With -o json, the list has every name. A second run finishes an interrupted one.
@@ -87,7 +89,7 @@ type teamRemoval struct {
 func planRemoval(ctx context.Context, t *team) (*teamRemoval, error) {
 	r := &teamRemoval{team: t, Team: t.name, Account: t.account != nil, Sessions: []op.SessionID{}, Quotas: []place{}}
 
-	nodes, err := t.nodes(ctx)
+	nodes, err := r.doomedNodes(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -98,8 +100,12 @@ func planRemoval(ctx context.Context, t *team) (*teamRemoval, error) {
 
 	// A second run finds the team by the rule of its subtree, so that goes last.
 	subtree := t.rule(t.places[0])
-	isSubtree := func(rule spec.Rule) bool { return rule.Path == subtree.Path }
-	r.Rules = append(slices.DeleteFunc(t.ownRules(), isSubtree), *subtree)
+	for _, rule := range t.ownRules() {
+		if rule.Path != subtree.Path && !t.spares(place{rule.Path, rule.Prefix}) {
+			r.Rules = append(r.Rules, rule)
+		}
+	}
+	r.Rules = append(r.Rules, *subtree)
 
 	who, _, err := command.Ask(ctx, t.a, spec.WhoAmI, &spec.None{})
 	if err != nil {
@@ -117,11 +123,45 @@ func planRemoval(ctx context.Context, t *team) (*teamRemoval, error) {
 		r.Sessions = append(r.Sessions, s.ID)
 	}
 	for _, q := range t.quotas {
-		if t.owns(q.Path) {
-			r.Quotas = append(r.Quotas, place{q.Path, q.Prefix})
+		if p := (place{q.Path, q.Prefix}); t.owns(p.Path) && !t.spares(p) {
+			r.Quotas = append(r.Quotas, p)
 		}
 	}
 	return r, nil
+}
+
+// recipeRule returns the rule that decides about the recipes at p, or nil if that is the rule of the
+// team's own prefix or one above it. Rules inside a recipe don't count: it goes or stays as a whole.
+func (t *team) recipeRule(p place) *spec.Rule {
+	names := strings.Split(withoutRoot(p.Path), "/")
+	if len(names) < 3 || !rulekey.IsRecipeDir(names[1]) {
+		return nil
+	}
+
+	recipe := strings.Join(names[:3], "/")
+	if r := t.rule(place{Path: recipe}); r != nil && !p.Prefix {
+		return r
+	}
+	for _, prefix := range slices.Backward(slices.Collect(rulekey.Prefixes(recipe))) {
+		if r := t.rule(place{prefix, true}); r != nil && len(op.Base(prefix)) > len(t.name+"-") {
+			return r
+		}
+	}
+	return nil
+}
+
+// spares reports whether the recipes at p have the team's prefix, but a rule has given them to
+// others. An entry for anyone doesn't, because it includes the team.
+func (t *team) spares(p place) bool {
+	r := t.recipeRule(p)
+	namesSomebody := func(e spec.ACLEntry) bool { return e.Scheme != "world" }
+	return r != nil && !namesAccount(r.ACL, t.name) && slices.ContainsFunc(r.ACL, namesSomebody)
+}
+
+// doomedNodes returns the top nodes of all that goes with the team.
+func (r *teamRemoval) doomedNodes(ctx context.Context) ([]string, error) {
+	nodes, err := r.nodes(ctx)
+	return slices.DeleteFunc(nodes, func(path string) bool { return r.spares(place{Path: path}) }), err
 }
 
 // exists reports whether the name is a team's. The rule of the subtree must name its account, or be
@@ -204,6 +244,11 @@ func (r *teamRemoval) warn() {
 	if len(r.Sessions) > 0 {
 		r.a.Warn("programs of %s may still run; their locks pass on at once, even while they work", r.name)
 	}
+	for _, rule := range r.ownRules() {
+		if p := (place{rule.Path, rule.Prefix}); r.spares(p) && r.recipeRule(p) == r.rule(p) {
+			r.a.Note("%s stays, because its rule names only others: %s", p, grants(rule.ACL))
+		}
+	}
 	for _, other := range r.inner {
 		r.a.Note("the names that begin with %s- stay where %[1]s has its own prefix rules", other)
 	}
@@ -213,14 +258,9 @@ func (r *teamRemoval) warn() {
 // rules above them then apply to whatever is left.
 func (r *teamRemoval) run(ctx context.Context) error {
 	r.a.Progress("removing the team %s", r.name)
-	if last := r.Rules[len(r.Rules)-1]; len(last.ACL) > 1 { // a second run must find it empty
-		others := func(e spec.ACLEntry) bool { return !namesAccount(spec.ACL{e}, r.name) }
-		in := &spec.RuleSettings{Path: last.Path, ACL: slices.DeleteFunc(slices.Clone(last.ACL), others)}
-		if _, _, err := command.Ask(ctx, r.a, spec.PutRule, in); err != nil {
-			return err
-		}
+	if err := r.unshare(ctx); err != nil {
+		return err
 	}
-
 	if err := remove(ctx, r.a, spec.DeleteAccount, &spec.AccountName{Account: r.name}); err != nil {
 		return err
 	}
@@ -251,12 +291,32 @@ func (r *teamRemoval) run(ctx context.Context) error {
 	}
 
 	// Until their rules went, other accounts could create a shared queue or lock again.
-	left, err := r.nodes(ctx)
+	left, err := r.doomedNodes(ctx)
 	switch {
 	case err != nil:
 		r.a.Warn("couldn't check whether others have created nodes of %s again: %s", r.name, command.Reason(err))
 	case len(left) > 0:
 		r.a.Warn("others have created %s again; delete that with: %s", some(left, 10), r.a.Advise("rm -R", left[0]))
+	}
+	return nil
+}
+
+// unshare takes all others out of the rules by which a second run tells what is the team's. Without
+// the account, these would otherwise name only others.
+func (r *teamRemoval) unshare(ctx context.Context) error {
+	others := func(e spec.ACLEntry) bool { return !namesAccount(spec.ACL{e}, r.name) }
+	for _, rule := range r.Rules {
+		p := place{rule.Path, rule.Prefix}
+		decides := p == r.places[0] || r.recipeRule(p) == r.rule(p)
+		if !decides || len(rule.ACL) < 2 {
+			continue
+		}
+
+		in := &spec.RuleSettings{Path: p.Path, Prefix: p.Prefix, ACL: slices.DeleteFunc(slices.Clone(rule.ACL), others)}
+		_, _, err := command.Ask(ctx, r.a, spec.PutRule, in)
+		if err = unless(err, op.BadPath); err != nil { // an old rule whose name ends in * can only be removed
+			return err
+		}
 	}
 	return nil
 }
@@ -284,7 +344,7 @@ func (r *teamRemoval) endSessions(ctx context.Context) error {
 }
 
 func (r *teamRemoval) deleteNodes(ctx context.Context) error {
-	nodes, err := r.nodes(ctx)
+	nodes, err := r.doomedNodes(ctx)
 	if err != nil {
 		return err
 	}
