@@ -88,7 +88,7 @@ func TestFullQueue(t *testing.T) {
 
 		d.must("coord quotas set /queues --hard-count 5")
 		d.shows(d.shell("coord queues push mails 1"), "have the quota raised")
-		d.shows(d.shell("curl n1:7070/v1/queues/mails/items -X POST -d 2"), "raise the quota")
+		d.shows(d.shell("curl n1:7070/v1/queues/mails/items -X POST -d 2"), "have the quota raised")
 	})
 }
 
