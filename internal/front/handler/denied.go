@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/coord-kv/coord/internal/protocol/recipenode"
+	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -39,6 +40,10 @@ func nameACL(o op.Op, res *op.Result) *op.Result {
 	case *op.Delete:
 		if op.Parent(x.Path) == e.Path {
 			e.Detail = "the ACL of " + e.Path + " doesn't grant delete"
+		}
+	case *op.SetQuota:
+		if _, isPrefix := rulekey.Split(x.Path); isPrefix {
+			e.Detail = "only an administrator may change the quota of a prefix"
 		}
 	case *op.SetACL:
 		e.Detail = "changing the ACL of " + e.Path + " needs admin"
