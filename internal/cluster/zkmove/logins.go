@@ -51,14 +51,24 @@ func (d Dirs) reportLogins(r *Report) {
 		}
 	}
 
-	schemes := strings.Fields(strings.ReplaceAll(values["enforce.auth.schemes"], ",", " "))
-	unverified := slices.ContainsFunc(schemes, func(s string) bool { return s != "sasl" && s != "x509" })
-	switch enforced := d.enabled("enforce.auth.enabled"); {
-	case d.enabled("sessionRequireClientSASLAuth"), enforced && !unverified:
+	switch required, verified := d.requiresLogin(); {
+	case verified:
 		option("zk-require-auth: true")
-	case enforced:
+	case required:
 		r.add(Access, "zoo.cfg requires a login, but zk-require-auth would refuse the clients that have no token, certificate or SASL name; admit them with rules")
 	}
+}
+
+// requiresLogin reports whether ZooKeeper refuses clients that don't log in, and whether it also
+// verifies each login. Anybody passes with a scheme such as digest or ip.
+func (d Dirs) requiresLogin() (required, verified bool) {
+	if d.enabled("sessionRequireClientSASLAuth") {
+		return true, true
+	}
+	schemes := strings.Fields(strings.ReplaceAll(d.options()["enforce.auth.schemes"], ",", " "))
+	unverified := slices.ContainsFunc(schemes, func(s string) bool { return s != "sasl" && s != "x509" })
+	required = d.enabled("enforce.auth.enabled")
+	return required, required && !unverified
 }
 
 func hasSASLProvider(values map[string]string) bool {

@@ -28,8 +28,8 @@ func NamesSASL(list []op.ACL) bool {
 
 func (s Successor) hasSASL() bool { return s["zk-keytab"]+s["zk-sasl-users"] != "" }
 
-// Misfits returns the reasons why clients of the server couldn't use the member, as far as zoo.cfg shows them. A setting that zoo.cfg
-// lacks proves nothing, because it may be among the flags of Java.
+// Misfits returns the reasons why clients of the server couldn't use the member, or strangers could, as far as
+// zoo.cfg shows them. A setting that zoo.cfg lacks proves nothing, because it may be among the flags of Java.
 func (d Dirs) Misfits(s Successor) (all []string) {
 	values := d.options()
 	if s["zk-listen"]+s["zk-tls-listen"] == "" {
@@ -40,6 +40,12 @@ func (d Dirs) Misfits(s Successor) (all []string) {
 	all = append(all, s.misfitAt("zk-tls-listen", values["secureClientPortAddress"], values["secureClientPort"])...)
 	if hasSASLProvider(values) && !s.hasSASL() {
 		all = append(all, "zoo.cfg turns on SASL: set zk-keytab or zk-sasl-users")
+	}
+	if _, verified := d.requiresLogin(); verified && s["zk-require-auth"] != "true" {
+		all = append(all, "zoo.cfg requires a login, but the member would admit clients without one: set zk-require-auth")
+	}
+	if s["admin-token-file"] != "" {
+		all = append(all, "admin-token-file would close the imported cluster to ZooKeeper's clients: remove it, and set rules that admit them after the move")
 	}
 	if s["zk-keytab"] == "" {
 		return all
