@@ -78,8 +78,8 @@ func TestBackupNamesItsFile(t *testing.T) {
 	runDrill(t, 1, nil, func(d *drill) { d.shows(d.shell("coord backup ls"), "saved …, in the file ls") })
 }
 
-// Two clusters that share a file name leave one of them without a backup.
-func TestBackupReplacesThatOfAnotherCluster(t *testing.T) {
+// The backup of another cluster may be the only copy of a lost one.
+func TestBackupKeepsThatOfAnotherCluster(t *testing.T) {
 	runDrill(t, 1, nil, func(d *drill) {
 		var other bytes.Buffer
 		if _, err := backup.Write(&other, fsm.New().View(), 0xabc, time.Unix(1, 0)); err != nil {
@@ -90,10 +90,32 @@ func TestBackupReplacesThatOfAnotherCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 
+		expectContent := func(name string, want []byte) {
+			t.Helper()
+			if got, err := os.ReadFile(name); err != nil || !bytes.Equal(got, want) {
+				t.Errorf("%s has %d bytes (%v); want the %d bytes of the other cluster's backup", name, len(got), err, len(want))
+			}
+		}
+
 		d.shows(d.shell("coord restore "+file+" --data-dir "+filepath.Join(t.TempDir(), "data")), "the backup is from cluster c-0000000000000abc")
-		d.shows(d.shell("coord backup -q "+file), "WARNING: …had a backup of another cluster, c-0000000000000abc")
+		d.shows(d.shell("coord backup -q "+file), "WARNING: …had a backup of another cluster, which is now …b.c-0000000000000abc")
+		kept := file + ".c-0000000000000abc"
+		expectContent(kept, other.Bytes())
 		if again := d.shell("coord backup " + file); again.code != 0 || strings.Contains(again.err, "WARNING") {
 			t.Errorf("a backup over one of the same cluster printed %v, want no warning", again)
+		}
+
+		laterFormat := bytes.Clone(other.Bytes())
+		laterFormat[8]++
+		for want, content := range map[string][]byte{"can't be renamed": other.Bytes(), "may be a backup of another cluster": laterFormat} {
+			if err := os.WriteFile(file, content, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if got := d.shell("coord backup " + file); got.code == 0 || !strings.Contains(got.err, want) {
+				t.Errorf("coord backup printed %v; want a failure with %q", got, want)
+			}
+			expectContent(file, content)
+			expectContent(kept, other.Bytes())
 		}
 	})
 }

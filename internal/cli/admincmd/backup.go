@@ -29,7 +29,8 @@ func newBackup(g *command.Globals) *cobra.Command {
 		Short: "Save all data of a cluster in a file",
 		Long: `Save all data of a running cluster in a file, or write it to standard output if FILE is "-". The backup has
 every write that was acknowledged before. Only an administrator may take it. An existing FILE is replaced only when the
-new backup is complete and its checksums match. --timeout limits each wait for the member, not the whole download.
+new backup is complete and its checksums match. If FILE is a backup of another cluster, it is renamed to FILE.CLUSTER-ID
+instead. --timeout limits each wait for the member, not the whole download.
 
 If the cluster has lost its majority for good, --data-dir makes the backup from the directory of a stopped member.
 ` + manual.Ref("docs/backup.md#when-the-majority-is-lost") + ` has the steps.`,
@@ -101,21 +102,23 @@ func saveBackup(a *command.Invocation, file string, write func(io.Writer) error)
 		return err
 	}
 
-	replaced := backup.ClusterOf(file)
-	info, err := backup.Save(file, write)
+	info, err := saveFile(a, file, write)
 	if err != nil {
 		return err
 	}
-	if replaced != "" && replaced != info.Cluster {
-		a.Warn("%s had a backup of another cluster, %s, and now has one of %s; give each cluster a file of its own",
-			command.Pasteable(file), replaced, info.Cluster)
-	}
-
 	if a.Output == "json" {
 		return a.Out.Encode(info)
 	}
 	a.Note("saved %s, in the file %s", backupSummary(info), command.Pasteable(file))
 	return nil
+}
+
+func saveFile(a *command.Invocation, file string, write func(io.Writer) error) (backup.Info, error) {
+	info, kept, err := backup.SaveKeepingOthers(file, write)
+	if err == nil && kept != "" {
+		a.Warn("%s had a backup of another cluster, which is now %s", command.Pasteable(file), command.Pasteable(kept))
+	}
+	return info, err
 }
 
 // printBackup verifies a backup on its way to out.

@@ -141,7 +141,7 @@ func (f *importFlags) run(ctx context.Context, a *command.Invocation, args []str
 		}
 		switch {
 		case !f.Running:
-			_, err = backup.Save(file, write)
+			_, err = saveFile(a, file, write)
 		case file == "":
 			err = write(io.Discard) // so that the time is that of an import
 		default:
@@ -275,7 +275,11 @@ func importTarget(source zkmove.Source, text string) (string, error) {
 	if info, err := os.Stat(filepath.Dir(name)); name == "-" || err != nil || !info.IsDir() {
 		return "", fmt.Errorf("BACKUP is %s, but must be a file in an existing directory", name)
 	}
-	if info, err := os.Stat(name); err == nil && (!info.Mode().IsRegular() || (info.Size() > 0 && backup.ClusterOf(name) == "")) {
+	cluster, err := backup.ClusterOf(name)
+	if err != nil {
+		return "", err
+	}
+	if info, err := os.Stat(name); err == nil && (!info.Mode().IsRegular() || (info.Size() > 0 && cluster == "")) {
 		return "", fmt.Errorf("%s exists, and isn't a backup that could be replaced: choose another name", name)
 	}
 	return name, nil

@@ -114,14 +114,14 @@ func TestSaveSurvivesPowerFailures(t *testing.T) {
 	for steps, saved := 0, false; !saved; steps++ {
 		for seed := range uint64(20) {
 			disk, left := vfs.NewMem(), steps
-			old := must(save(disk, name, writeSample))
+			old := must(save(disk, name, writeSample, nil))
 			info, err := save(vfs.Hooked(disk, func(o vfs.Op) vfs.Fault {
 				left--
 				if left < 0 {
 					return vfs.Fault{Err: syscall.EIO}
 				}
 				return vfs.Fault{}
-			}), name, newer)
+			}), name, newer, nil)
 			saved = err == nil
 			disk.Crash(rand.New(rand.NewPCG(seed, 1)))
 			f, err := disk.Open(name)
@@ -150,10 +150,10 @@ func TestSaveInPieces(t *testing.T) {
 			return err
 		}
 	}
-	if info, err := save(vfs.NewMem(), "/b", send(large.Bytes(), nil)); err != nil || info.Bytes != int64(large.Len()) {
+	if info, err := save(vfs.NewMem(), "/b", send(large.Bytes(), nil), nil); err != nil || info.Bytes != int64(large.Len()) {
 		t.Errorf("a whole backup: %+v, %v", info, err)
 	}
-	if _, err := save(vfs.NewMem(), "/b", send(large.Bytes()[:2*pieceBytes], syscall.ECONNRESET)); !errors.Is(err, syscall.ECONNRESET) {
+	if _, err := save(vfs.NewMem(), "/b", send(large.Bytes()[:2*pieceBytes], syscall.ECONNRESET), nil); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("a download that breaks off: %v", err)
 	}
 	syncs := 0
@@ -166,11 +166,11 @@ func TestSaveInPieces(t *testing.T) {
 		}
 		return f
 	})
-	if _, err := save(failing, "/b", send(large.Bytes(), nil)); !errors.Is(err, syscall.EIO) {
+	if _, err := save(failing, "/b", send(large.Bytes(), nil), nil); !errors.Is(err, syscall.EIO) {
 		t.Errorf("a sync that fails only once: %v", err)
 	}
 	large.Bytes()[pieceBytes/2]++
-	_, err := save(vfs.NewMem(), "/b", send(large.Bytes(), nil))
+	_, err := save(vfs.NewMem(), "/b", send(large.Bytes(), nil), nil)
 	if _, damaged := errors.AsType[*storage.CorruptError](err); !damaged {
 		t.Errorf("damage in the first piece: %v", err)
 	}
