@@ -23,7 +23,8 @@ USER 65532:65532
 VOLUME /data
 # Below the volume, because a volume's own directory may be open to others, or hold lost+found.
 ENV COORD_DATA_DIR=/data/coord
-# The default, loopback, can't be reached from outside the container.
+# The default, loopback, can't be reached from outside the container. So a new cluster needs
+# COORD_ADMIN_TOKEN_FILE or COORD_INSECURE=true, which the image leaves to its user.
 ENV COORD_LISTEN=:7070
 ENV COORD_PEER_LISTEN=:7071
 # Messages then advise the commands of a container. Not every runtime leaves a marker file.

@@ -5,6 +5,9 @@
 #   curl localhost:7070/v1/cluster
 #   docker compose down              (--volumes also deletes the data)
 #
+# The cluster is open (--insecure), so its ports are published only on 127.0.0.1. To close it, see
+# "coord manual containers start-closed".
+#
 # deploy/compose.zookeeper.yaml adds the ZooKeeper port.
 name: coord
 
@@ -27,17 +30,17 @@ x-member: &member
 services:
   n1:
     <<: *member
-    command: [serve, --name, n1, --cluster, *cluster, --allow-host, n1]
+    command: [serve, --name, n1, --cluster, *cluster, --allow-host, n1, --insecure]
     ports: ["127.0.0.1:7070:7070"]
     volumes: ["n1:/data"]
   n2:
     <<: *member
-    command: [serve, --name, n2, --cluster, *cluster, --allow-host, n2]
+    command: [serve, --name, n2, --cluster, *cluster, --allow-host, n2, --insecure]
     ports: ["127.0.0.1:7080:7070"]
     volumes: ["n2:/data"]
   n3:
     <<: *member
-    command: [serve, --name, n3, --cluster, *cluster, --allow-host, n3]
+    command: [serve, --name, n3, --cluster, *cluster, --allow-host, n3, --insecure]
     ports: ["127.0.0.1:7090:7070"]
     volumes: ["n3:/data"]
 

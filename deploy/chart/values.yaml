@@ -43,7 +43,8 @@ extraVolumes: []
 extraVolumeMounts: []
 
 admin:
-  # A new cluster starts closed, with the account admin. With false, it is open to every pod that reaches it.
+  # Closes a cluster that has no rules, new or restored, and creates the account admin. With false, the members get the option
+  # insecure, and such a cluster is open to every pod that reaches it.
   enabled: true
   # Your own Secret with the key "token". By default, the chart creates coord-admin. Argo CD needs your own.
   secret: ""

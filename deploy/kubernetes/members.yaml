@@ -84,6 +84,7 @@ spec:
             - {name: zk-tls, containerPort: 2281}
           envFrom:
             - configMapRef: {name: coord-cluster}
+            - configMapRef: {name: coord-access, optional: true}
             - configMapRef: {name: coord-no-new-cluster, optional: true}
             - configMapRef: {name: coord-journal, optional: true}
           env:
@@ -130,8 +131,12 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: backups, mountPath: /backups}
+            - {name: admin, mountPath: /admin, readOnly: true}
             - {name: tls, mountPath: /tls, readOnly: true} # no subPath: such mounts aren't updated
       volumes:
+        - name: admin # only a cluster without rules needs it
+          projected:
+            sources: [{secret: {name: "coord-admin", optional: true}}]
         - name: tls
           projected:
             sources:

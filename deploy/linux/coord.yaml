@@ -10,6 +10,8 @@ backup-dir: /var/backups/coord
 #peer-listen: ":7071"
 #cluster: n1=10.0.0.1:7071,n2=10.0.0.2:7071,n3=10.0.0.3:7071
 #tls-dir: /etc/coord/tls
+# A member that other machines can reach creates no cluster without this, or "insecure: true".
+#admin-token-file: /etc/coord/admin.token
 
 # For coord history and coord undo. Deleted values then stay readable.
 #journal-size: 256MiB

@@ -167,7 +167,7 @@ func TestNewClusterStartsClosed(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			expect(d, http.StatusServiceUnavailable, "PUT", "/v1/nodes/early")
 			expect(d, http.StatusServiceUnavailable, "GET", "/v1/nodes/?consistency=eventual")
-			d.shows(d.shell("curl n1:7070/readyz"), "couldn't create the administrator of the new cluster: no such file")
+			d.shows(d.shell("curl n1:7070/readyz"), "couldn't close the cluster, which has no rules: no such file")
 			missing.Store(false)
 			d.startAll()
 			expect(d, http.StatusUnauthorized, "PUT", "/v1/nodes/late")
@@ -183,10 +183,10 @@ func TestNewClusterStartsClosed(t *testing.T) {
 	t.Run("open and in use", func(t *testing.T) {
 		runDrill(t, 3, defaultTick, func(d *drill) {
 			d.must("coord set /once used")
-			d.must("coord rm /once")
 			restartWithToken(d)
 			d.startAll()
-			expect(d, http.StatusOK, "GET", "/v1/nodes/")
+			expect(d, http.StatusUnauthorized, "GET", "/v1/nodes/once")
+			expect(d, http.StatusOK, "GET", "/v1/nodes/once", "Authorization", "Bearer "+token)
 		})
 	})
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// adminToken returns the hash of the token in admin-token-file. Only a new cluster asks for it, so the file may be deleted afterwards.
+// adminToken returns the hash of the token in admin-token-file. Only a cluster without
+// rules asks for it, so the file may be deleted afterwards.
 func (s *server) adminToken() (op.Hash, error) {
 	hash, err := readAdminToken(s.Options.AdminTokenFile)
 	if err != nil {
@@ -38,11 +39,12 @@ func readAdminToken(file string) (op.Hash, error) {
 	return sha256.Sum256([]byte(token)), nil
 }
 
-// checkClosed returns an error if admin-token-file has had no effect, for example after the restore of a backup without rules.
+// checkClosed returns an error if the rules of a member with admin-token-file have been removed
+// since its start.
 func checkClosed(access *fsm.Access) error {
 	if access == nil || access.HasRules() {
 		return nil
 	}
-	return errors.New("admin-token-file is ignored, because the cluster has had nodes before: it has no rules, and is open to every caller; " +
-		"add accounts and rules through admin.sock (see coord rules --help), or remove the option")
+	return errors.New("the cluster has no rules, so admin-token-file will close it to all but the account admin at this member's next start; " +
+		"set rules (see coord rules --help), or remove the option")
 }

@@ -13,8 +13,9 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// A member that serves without rules has passed over admin-token-file. That is a condition until there is a rule.
-func TestIgnoredAdminToken(t *testing.T) {
+// If the rules are removed while a member with admin-token-file runs, a condition announces what
+// its next start will do.
+func TestAdminTokenWithoutRules(t *testing.T) {
 	options, state := config.New(), fsm.New()
 	options.AdminTokenFile = "admin.token"
 	member := &fakeMember{}

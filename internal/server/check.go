@@ -26,7 +26,7 @@ func Check(o *config.Config) map[string]error {
 	if o.DataDir != "" {
 		found.add("data-dir", storage.CheckFiles(o.DataDir))
 	}
-	if o.AdminTokenFile != "" && o.CreateCluster && !storage.HasLog(o.DataDir) { // only a new cluster reads it
+	if o.AdminTokenFile != "" && o.CreateCluster && !storage.HasLog(o.DataDir) { // data may have rules, and then the file isn't read
 		if _, err := readAdminToken(o.AdminTokenFile); err != nil {
 			found.add("admin-token-file", fmt.Errorf("%w; a new cluster serves nobody without the token", err))
 		}

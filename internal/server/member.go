@@ -247,7 +247,7 @@ func (s *server) memberConfig(spec Member, log *slog.Logger, metrics *api.Metric
 	c := member.Config{
 		Name: spec.Name, Dir: spec.Dir, Memory: spec.Memory, Members: spec.Cluster, Listener: spec.Peers,
 		Logger: log, Conditions: spec.conditions, Observe: metrics.Metrics, History: s.historyLimits(), AcceptCutTail: s.Options.AcceptCutTail,
-		JoinOnly: !s.Options.CreateCluster || mustJoin(spec), JournalBytes: s.Options.JournalBytes, OldStateBytes: s.oldStateBytes(),
+		JoinOnly: func() error { return s.joinOnly(spec) }, JournalBytes: s.Options.JournalBytes, OldStateBytes: s.oldStateBytes(),
 		Replica: replica.Config{
 			Tick: s.Options.Tick, ElectionTicks: s.Options.ElectionTicks(), MinFreeSpace: s.Options.SpaceMark, RequestTimeout: s.Options.Limits.RequestTimeout,
 			RaiseAfter: s.Options.RaiseLevelAfter, MaxData: s.maxData(), PreferredLeaders: s.Options.PreferredLeaders,

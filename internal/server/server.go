@@ -59,6 +59,9 @@ func Run(ctx context.Context, c Config) error {
 	if err := checkFence(c.Options.DataDir); err != nil && len(c.Members) == 0 {
 		return err
 	}
+	if err := checkFirstStart(c.Options); err != nil && len(c.Members) == 0 {
+		return err
+	}
 	for loaded := *c.Options; ; *c.Options = loaded {
 		err := (&server{Config: c, loaded: loaded}).runWatched(ctx)
 		// Members that the caller has described can't start again, because their listeners are closed.

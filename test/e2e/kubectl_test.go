@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/coord-kv/coord/api/spec"
 )
 
 // kubectl runs the commands of docs/kubernetes-manifests.md without Kubernetes, which test/kube has. A pod is a process, and a volume
@@ -115,6 +117,12 @@ func (k *kubectl) imitate(t *testing.T, line string) {
 		orPanic(0, yaml.Unmarshal([]byte(strings.Split(line, "'")[1]), k.all["ConfigMap/coord-cluster"]))
 	case line == "rollout restart statefulset/coord":
 		k.restart(t)
+	case command == "create secret generic coord-admin --from-file":
+		token := []byte(spec.NewToken())
+		for _, p := range k.members {
+			orPanic(0, os.MkdirAll(filepath.Join(p.dir, "admin"), 0o775))
+			orPanic(0, os.WriteFile(filepath.Join(p.dir, "admin", "token"), token, 0o600))
+		}
 	case line == rollout:
 		k.untilReady(t)
 	case verb != "apply" && verb != "delete" && verb != "wait":

@@ -245,6 +245,7 @@ func TestKubernetesPods(t *testing.T) {
 	scrape := k.all["ServiceMonitor/coord"].Endpoints[0]
 	pod := set.Template.Spec.Containers[0]
 	first := c.members[0]
+	k.applied["access.yaml"] = true // the first pod starts before the steps
 	k.startPod(first, pod)
 	if live, ready := first.passes(pod.Liveness), first.passes(pod.Readiness); !live || ready {
 		t.Fatalf("a pod without a majority: live %v, ready %v", live, ready)

@@ -262,6 +262,9 @@ func TestPlainPage(t *testing.T) {
 	o := newOperator(t)
 	o.follow(plainPage, "Certificates")
 	o.follow(plainPage, "Members")
+	if status := o.put(); status != http.StatusUnauthorized {
+		t.Fatalf("a write without a token got the status %d, want 401", status)
+	}
 	o.rolls("an upgrade that repairs a pod", 3, func() {
 		o.run("kubectl -n coord set image statefulset/coord coord=coord:wrong")
 		o.run("until kubectl -n coord get pod coord-2 2>&1 | grep ImagePullBackOff; do sleep 1; done")

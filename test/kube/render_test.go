@@ -54,7 +54,7 @@ func render(t *testing.T, args ...string) (text, failure string) {
 
 // plain returns one template as a plain manifest. Helm sorts its objects by kind. Its annotations must go, because Argo CD would follow them.
 func plain(t *testing.T, file string) string {
-	values := "tls.trust=coord-trust,admin.enabled=false,monitoring.enabled=true"
+	values := "tls.trust=coord-trust,monitoring.enabled=true"
 	if file == "restore.yaml" {
 		values += ",restore=true"
 	}
@@ -148,6 +148,18 @@ extraEnv: [{name: COORD_MAX_REQUESTS, value: 1000000}]
 	}
 	if token := string(decode[object](all["Secret/coord-admin"]).files()["token"]); !spec.IsToken(token) {
 		t.Errorf("the Secret has %q, want %s", token, spec.TokenForm)
+	}
+}
+
+// The members listen on all addresses, so they need one of the two options for a new cluster.
+func TestOpenOnlyOnRequest(t *testing.T) {
+	for set, want := range map[string]map[string]string{
+		"admin.enabled=true":  {"COORD_ADMIN_TOKEN_FILE": "/admin/token"},
+		"admin.enabled=false": {"COORD_ADMIN_TOKEN_FILE": "", "COORD_INSECURE": "true"},
+	} {
+		if got := decode[object](objects(t, "--set", set)["ConfigMap/coord-access"]).Data; !maps.Equal(got, want) {
+			t.Errorf("with %s, the members get %v; want %v", set, got, want)
+		}
 	}
 }
 

@@ -55,8 +55,8 @@ func init() {
 		{"turn-shutdown-anywhere", "members on machines stop together after a failed upgrade", []edit{
 			{"internal/cluster/member/turn.go", `Hook: ask.PreStop`, `Hook: true`},
 		}, drills},
-		{"admin-closes-used", "admin-token-file closes a cluster whose nodes come and go", []edit{
-			{admin, `root.Pzxid == 0`, `root.NumChildren <= 1`},
+		{"admin-spares-used", "admin-token-file leaves a cluster open that has had a write", []edit{
+			{admin, `err != nil || v.Access().HasRules()`, `err != nil || v.Read(&op.Exists{Path: op.Root}, nil).Stat.Pzxid != 0`},
 		}, "internal/cli:TestNewClusterStartsClosed"},
 		{"admin-too-late", "a new cluster serves before it has its rule", []edit{
 			{"internal/cluster/member/backend.go", "r := m.offered.Load(); r != nil {\n\t\treturn r, nil", "r := m.replica.Load(); r != nil {\n\t\treturn r, nil"},

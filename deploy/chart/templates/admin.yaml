@@ -1,6 +1,6 @@
 {{- if and .Values.admin.enabled (not .Values.admin.secret) }}
 {{- $old := lookup "v1" "Secret" .Release.Namespace "coord-admin" }}
-# The token with which a new cluster creates its account admin. Like the volumes, it outlasts an uninstallation.
+# The token with which a cluster without rules creates its account admin. Like the volumes, it outlasts an uninstallation.
 apiVersion: v1
 kind: Secret
 {{ include "coord.metadata" (dict "root" . "name" "coord-admin" "annotations" (dict "helm.sh/resource-policy" "keep")) }}

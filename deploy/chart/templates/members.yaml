@@ -73,6 +73,7 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
             - configMapRef: {name: coord-cluster}
+            - configMapRef: {name: coord-access, optional: true}
             - configMapRef: {name: coord-no-new-cluster, optional: true}
             - configMapRef: {name: coord-journal, optional: true}
           env:
@@ -85,10 +86,6 @@ spec:
             {{- if .Values.backups.enabled }}
             - name: COORD_BACKUP_DIR
               value: /backups/coord
-            {{- end }}
-            {{- if .Values.admin.enabled }}
-            - name: COORD_ADMIN_TOKEN_FILE
-              value: /admin/token
             {{- end }}
             # For ZooKeeper's clients, with TLS or without:
             {{ if not .Values.zookeeper.tls }}# {{ end }}- {name: COORD_ZK_TLS_LISTEN, value: ":2281"}
@@ -131,7 +128,7 @@ spec:
             {{- end }}
       volumes:
         {{- if .Values.admin.enabled }}
-        - name: admin # only a new cluster needs it
+        - name: admin # only a cluster without rules needs it
           projected:
             sources: [{secret: {name: {{ .Values.admin.secret | default "coord-admin" | quote }}, optional: true}}]
         {{- end }}

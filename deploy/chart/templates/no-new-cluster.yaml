@@ -6,7 +6,7 @@
 {{- $volume = or $volume (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-coord-%d" .)) }}
 {{- end }}
 {{- if not $volume }}
-{{- fail (printf "the data volumes of this namespace's cluster are gone. To restore a backup, set restore=true. For an empty cluster, first run: kubectl -n %s delete configmap coord-no-new-cluster" .Release.Namespace) }}
+{{- fail (printf "the data volumes of this namespace's cluster are gone. To restore a backup, set restore=true. For an empty cluster, first delete the claims backups-coord-N, and run: kubectl -n %s delete configmap coord-no-new-cluster" .Release.Namespace) }}
 {{- end }}
 {{- end }}
 {{- if and .Values.members (not $old) }}

@@ -24,7 +24,7 @@ import (
 
 // The commands that read a backup. They need no cluster.
 
-const openBackup = "the backup has no rules, so a cluster that is restored from it is open to every caller"
+const openBackup = "the backup has no rules, so a cluster that is restored from it is open to every caller unless its members have admin-token-file"
 
 func newRestore(g *command.Globals) *cobra.Command {
 	cfg, io := config.New(), g.IO
@@ -79,8 +79,7 @@ if this machine's clock is right. See ` + manual.Ref("docs/backup.md") + `.`,
 				fmt.Fprintln(io.Out, "accounts and rules are those of the backup: tokens that were removed since are valid again")
 			}
 			if info.Open {
-				fmt.Fprintln(io.Out, openBackup+": add accounts and rules before you let callers reach it (see coord rules --help). "+
-					"admin-token-file closes it only if it has never had a node")
+				fmt.Fprintln(io.Out, openBackup)
 			}
 			fmt.Fprintln(io.Out, "next:", afterRestore(cfg))
 			return nil

@@ -135,6 +135,11 @@ func checkStart(io command.Stdio, file string, cfg *config.Config) error {
 	if err := condition.CheckVoters(len(cfg.Cluster)); err != nil && !storage.HasLog(cfg.DataDir) {
 		fmt.Fprintf(io.Err, "warning: if this list creates a cluster, %s\n", err)
 	}
+	if cfg.CreateCluster && !storage.HasLog(cfg.DataDir) {
+		if err := server.CheckNewCluster(cfg); err != nil { // no fault, because a restore may follow
+			fmt.Fprintf(io.Err, "warning: this member can join a cluster or be restored, but may not create a cluster: %s\n", err)
+		}
+	}
 	switch {
 	case cfg.DataDir == "":
 	case !storage.HasLog(cfg.DataDir):

@@ -2,34 +2,19 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
-
-// checkOrigin raises a condition if the cluster was created empty although the member has backups of an earlier cluster.
-// Its volumes may not have been mounted. own has the backups of this cluster, newest first.
-func (s *Schedule) checkOrigin(ctx context.Context, status op.Status, own []file, now time.Time) {
-	v, _, err := s.Source.View(ctx, op.ReadOptions{Level: op.Eventual})
-	if err != nil {
-		return
-	}
-	if len(own) > 0 {
-		now = own[len(own)-1].time // later backups are those of a cluster that has replaced this one by mistake
-	}
-	if name := s.newestOfOthers(status, now); name != "" && v.Floor() == 0 { // a restored cluster has a floor
-		s.Conditions.Raise(condition.EarlierCluster, "", "the newest is "+name)
-	} else {
-		s.Conditions.Clear(condition.EarlierCluster, "")
-	}
-}
 
 // checkEmpty raises a condition if the cluster has data and its newest backup has none. The first backup is written before any client
 // has come, and counts as the current one for a whole period. It needs mu.
@@ -46,16 +31,22 @@ func (s *Schedule) checkEmpty(ctx context.Context) {
 	}
 }
 
-// newestOfOthers returns the newest backup that a member with this name wrote for another cluster until a time, or "".
-func (s *Schedule) newestOfOthers(status op.Status, until time.Time) string {
-	entries, _ := os.ReadDir(s.Dir) // list reports an error
+// NewestOf returns the newest scheduled backup of a member in dir, of any cluster, or "".
+func NewestOf(dir, member string) (string, error) {
+	if dir == "" {
+		return "", nil
+	}
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
+		return "", nil
+	}
 	for _, e := range slices.Backward(entries) {
-		stamp, rest, _ := strings.Cut(strings.TrimPrefix(e.Name(), status.Name+"-"), "-")
+		stamp, rest, _ := strings.Cut(strings.TrimPrefix(e.Name(), member+"-"), "-")
 		at, _ := time.Parse(stampLayout, stamp)
 		cluster, _ := strconv.ParseUint(strings.TrimSuffix(rest, ".backup"), 16, 64)
-		if cluster != status.Cluster && !at.After(until) && e.Name() == fileName(op.Status{Name: status.Name, Cluster: cluster}, at) {
-			return filepath.Join(s.Dir, e.Name())
+		if e.Name() == fileName(op.Status{Name: member, Cluster: cluster}, at) {
+			return filepath.Join(dir, e.Name()), nil
 		}
 	}
-	return ""
+	return "", err
 }

@@ -128,9 +128,6 @@ func (s *Schedule) step(ctx context.Context, status op.Status, now time.Time) er
 	}
 	files, err := s.list(status, now)
 	s.newest.Store(s.newestValid(files))
-	if status.Ready {
-		s.checkOrigin(ctx, status, files, now)
-	}
 	if err != nil || !status.Ready || !s.due(ctx, status.Name, now) {
 		return err
 	}

@@ -39,8 +39,8 @@ func (m *Member) introduction() peer.PeerInfo {
 func (h handler) PeerInfo(ctx context.Context, theirs peer.PeerInfo) (mine peer.PeerInfo, err error) {
 	m := h.m
 	mine = *m.intro.Load()
-	if mine.Fresh && theirs.Fresh && m.cfg.JoinOnly { // a response would let the others create a cluster with this member
-		return mine, peer.JoinOnlyError(m.cfg.Name)
+	if mine.Fresh && theirs.Fresh && m.joinOnly != nil { // a response would let the others create a cluster with this member
+		return mine, m.joinOnly
 	}
 	if mine.Fresh || (!theirs.Fresh && theirs.Cluster != mine.Cluster) {
 		return mine, nil

@@ -145,7 +145,7 @@ func (m *Member) whyNot() string {
 		return m.whyClosing()
 	}
 	if w := m.waiting.Load(); w != nil && m.intro.Load().Fresh {
-		if w.Refused || m.cfg.JoinOnly {
+		if w.Refused || m.joinOnly != nil {
 			return "waiting to join: " + strings.Join(w.Why, "; ")
 		}
 		return "waiting for the other members of the new cluster: " + strings.Join(w.Why, "; ")

@@ -49,8 +49,8 @@
 //     that a crash can't take back what the others have recorded.
 //   - If a name, a directory and a cluster don't belong together, Open returns an error, and
 //     changes neither the ids nor the data.
-//   - Requests use Member.offered, not Member.replica. With Config.AdminToken, a new cluster is
-//     offered only after it has its administrator, so it is never open to everyone.
+//   - Requests use Member.offered, not Member.replica. With Config.AdminToken, the replica is
+//     offered only after its state has a rule, so a member never starts open to everyone.
 //   - Only handler.Snapshot and handler.PeerInfo may wait for the disk, because the network's other
 //     calls hold up a stream. Those calls pass slow work to a goroutine, such as that of
 //     watchStatus.

@@ -5,15 +5,14 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/op"
 )
 
-// With Config.AdminToken, a new cluster is never open. Each member keeps its replica from the front ends until the state has a rule or
-// has been written to. Until then, all members try to create the same account and rule. Each step can be repeated, so it doesn't matter
-// which members fail meanwhile.
+// With Config.AdminToken, a member keeps its replica from the front ends until the state has a
+// rule. Until then, all members try to create the same account and rule. Each step can be repeated,
+// so it doesn't matter which members fail meanwhile.
 
 const (
 	firstAccount = "admin"
@@ -23,9 +22,9 @@ const (
 	closePause   = 100 * time.Millisecond
 )
 
-// closeNewCluster returns once the cluster isn't new, or ctx has ended.
-func (m *Member) closeNewCluster(ctx context.Context, r *replica.Replica) {
-	for isNew(r.Published().View) && ctx.Err() == nil {
+// closeCluster returns once the cluster has a rule, or ctx has ended.
+func (m *Member) closeCluster(ctx context.Context, r *replica.Replica) {
+	for !r.Published().View.Access().HasRules() && ctx.Err() == nil {
 		if r.Published().Serving {
 			err := m.createFirstAdmin(ctx, r)
 			if err == nil {
@@ -37,18 +36,11 @@ func (m *Member) closeNewCluster(ctx context.Context, r *replica.Replica) {
 	}
 }
 
-// isNew reports whether a state has no rules, and never had a node. A cluster that is open and in use must stay open, or the option
-// would shut out its clients.
-func isNew(v *fsm.View) bool {
-	root := v.Read(&op.Exists{Path: op.Root}, []op.Identity{op.Super}).Stat
-	return !v.Access().HasRules() && root.Pzxid == 0 && root.Mzxid == 0 && root.Aversion == 0
-}
-
 func (m *Member) createFirstAdmin(ctx context.Context, r *replica.Replica) error {
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
 	v, _, err := r.View(ctx, op.ReadOptions{Level: op.Linearizable})
-	if err != nil || !isNew(v) {
+	if err != nil || v.Access().HasRules() {
 		return err
 	}
 	hash, err := m.cfg.AdminToken()
@@ -68,14 +60,14 @@ func (m *Member) createFirstAdmin(ctx context.Context, r *replica.Replica) error
 			return err
 		}
 	}
-	m.log.Info("closed the new cluster: only its administrator has access", "account", firstAccount)
+	m.log.Info("closed the cluster, which had no rules: only its administrator has access", "account", firstAccount)
 	return nil
 }
 
-// whyClosing returns what closeNewCluster waits for.
+// whyClosing returns what closeCluster waits for.
 func (m *Member) whyClosing() string {
 	if err := m.closeError.Load(); err != nil {
-		return fmt.Sprintf("couldn't create the administrator of the new cluster: %v", *err)
+		return fmt.Sprintf("couldn't close the cluster, which has no rules: %v; repair that, or remove admin-token-file to serve every caller", *err)
 	}
-	return "loading the data, or creating the administrator if the cluster is new"
+	return "loading the data, or creating the administrator if the cluster has no rules"
 }

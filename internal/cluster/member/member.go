@@ -44,11 +44,12 @@ type Config struct {
 	Logger   *slog.Logger
 	Observe  Observer // may be nil
 
-	// JoinOnly forbids this member to create a cluster with empty directories.
-	JoinOnly bool
+	// JoinOnly returns why this member may not create an empty cluster, or nil if it may. Open
+	// calls it only if the directory has no cluster. It may be nil.
+	JoinOnly func() error
 
-	// AdminToken returns the hash of the first administrator's token. If it is set, the member serves a new cluster only
-	// after that has this account, and a rule that admits nobody else. It may be nil.
+	// AdminToken returns the hash of the first administrator's token. If it is set, a member that starts without rules
+	// serves only after the cluster has this account, and a rule that admits nobody else. It may be nil.
 	AdminToken func() (op.Hash, error)
 
 	// Conditions is the member's list, if other parts of the process raise conditions too. It may be nil.
@@ -134,8 +135,9 @@ type Member struct {
 	acked     ackedIndexes
 	overQuota atomic.Int64 // number of exceeded soft quotas
 
+	joinOnly     error                  // the result of Config.JoinOnly
 	restoreWaits atomic.Pointer[string] // what the first start after a restore waits for
-	closeError   atomic.Pointer[error]  // of the last attempt to close a new cluster
+	closeError   atomic.Pointer[error]  // of the last attempt to close the cluster
 }
 
 // Observer gets measurements, for metrics. Its methods must not block.
@@ -199,6 +201,9 @@ func (m *Member) prepare() (err error) {
 	}
 	if err := m.identify(); err != nil {
 		return err
+	}
+	if m.cfg.JoinOnly != nil && m.recovered.Identity.ClusterID == 0 {
+		m.joinOnly = m.cfg.JoinOnly()
 	}
 	m.recallAddrs()
 	m.network, err = peer.New(peer.Config{
@@ -415,7 +420,7 @@ func (m *Member) start(ctx context.Context, g *errgroup.Group) error {
 		m.offer(r)
 	} else {
 		g.Go(func() error {
-			m.closeNewCluster(ctx, r)
+			m.closeCluster(ctx, r)
 			if ctx.Err() == nil {
 				m.offer(r)
 			}
@@ -462,7 +467,7 @@ func (m *Member) join(ctx context.Context) (first bool, err error) {
 	first = id.ClusterID == 0
 	if first {
 		roster, err := peer.Bootstrap(ctx, peer.BootstrapConfig{
-			Name: m.cfg.Name, ID: m.id, Members: m.cfg.Members, JoinOnly: m.cfg.JoinOnly, Conditions: m.conditions, Dial: m.cfg.Dial, TLS: m.cfg.TLS,
+			Name: m.cfg.Name, ID: m.id, Members: m.cfg.Members, JoinOnly: m.joinOnly, Conditions: m.conditions, Dial: m.cfg.Dial, TLS: m.cfg.TLS,
 			Announce: func(in peer.PeerInfo) { m.intro.Store(&in) },
 			Waiting:  func(w peer.Wait) { m.waiting.Store(&w) },
 		})

@@ -349,7 +349,7 @@ func TestRandomOrdersHaveOneCluster(t *testing.T) {
 func TestJoinOnly(t *testing.T) {
 	for _, n := range []int{1, 3} {
 		inRack(t, n, func(s *rack) {
-			s.machines[n-1].cfg.JoinOnly = true
+			s.machines[n-1].cfg.JoinOnly = func() error { return errors.New("create-cluster is false") }
 			for i := range n {
 				s.startEmpty(i)
 			}

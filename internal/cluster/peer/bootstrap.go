@@ -21,8 +21,9 @@ type BootstrapConfig struct {
 	ID      uint64   // random, and durable before Bootstrap is called
 	Members []Member // the configured list, including this member; IDs are ignored
 
-	// JoinOnly makes Bootstrap wait for an existing cluster, even if all members are fresh.
-	JoinOnly bool
+	// JoinOnly, unless it is nil, is why Bootstrap waits for an existing cluster even if all
+	// members are fresh.
+	JoinOnly error
 
 	// Announce is called with the response that Handler.PeerInfo has to return from now on: once before the first member
 	// is contacted, and whenever the id of another one becomes known. The other members wait for these ids. Only one
@@ -146,8 +147,8 @@ func (b *bootstrap) conclude(ctx context.Context) (Membership, error) {
 	defer report.Stop()
 	for {
 		v := decide(b.mine, b.answers)
-		if b.cfg.JoinOnly && !b.metCluster() && v.failure == nil {
-			v = verdict{waiting: []string{JoinOnlyError(b.cfg.Name).Error()}}
+		if b.cfg.JoinOnly != nil && !b.metCluster() && v.failure == nil {
+			v = verdict{waiting: []string{b.cfg.JoinOnly.Error()}}
 		}
 		switch {
 		case v.failure != nil:
@@ -175,12 +176,6 @@ func (b *bootstrap) conclude(ctx context.Context) (Membership, error) {
 			return Membership{}, fmt.Errorf("couldn't start for the first time: %s: %w", strings.Join(v.waiting, "; "), ctx.Err())
 		}
 	}
-}
-
-// JoinOnlyError says why a member with an empty directory doesn't take part in creating a cluster.
-func JoinOnlyError(name string) error {
-	return fmt.Errorf("%s has an empty data directory and may not create a cluster (create-cluster is false, or move.sh has left .joins there): "+
-		"mount its volume and restart it, start the members that have data, or restore a backup", name)
 }
 
 // metCluster reports whether a member of an existing cluster has answered.

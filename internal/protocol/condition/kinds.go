@@ -248,11 +248,6 @@ var (
 		ID: "empty-backup", Name: "backup", Severity: Note, Problem: "the newest scheduled backup is from before the cluster had any data",
 		Repair: "if the data can't wait for the next one, take a backup now", Command: "coord backup coord.backup",
 	})
-	EarlierCluster = define(Kind{
-		Name: "earlier-cluster", Severity: Warning, Problem: "this cluster was created empty, but backup-dir has backups of an earlier cluster",
-		Repair: "if the empty cluster is intended, move these backups away; otherwise stop all members, " +
-			"and mount their old volumes or restore a backup", Command: "coord restore --help",
-	})
 	BackupUnusable = define(Kind{
 		ID: "backup-unusable", Name: "backup", Severity: Warning, Error: true, Problem: "the newest backup is unusable",
 		Repair: "check the disk of backup-dir, keep cleanup jobs out of it, and take a backup now", Command: "coord backup coord.backup",

@@ -55,7 +55,7 @@ type Config struct {
 	AllowHosts     []string
 	AllowOrigins   []string
 	Super          string
-	AdminTokenFile string // empty if a new cluster is open
+	AdminTokenFile string // empty if a cluster without rules stays open
 	Audit          string // security, writes or off
 	AuditLog       string // empty for standard error
 
@@ -148,7 +148,7 @@ func (c *Config) memberOptions() []Option {
 		option("cluster", "all members as name=host:port, with their peer addresses, separated by commas; optional for a "+
 			"single member", members{&c.Cluster}),
 		option("create-cluster", "let members with empty directories create a cluster; turn it off after the first start, so that "+
-			"missing volumes can't lead to an empty cluster without rules", boolean{&c.CreateCluster}),
+			"missing volumes can't lead to an empty cluster", boolean{&c.CreateCluster}),
 		option("log-level", "minimum level of log messages", choice{&c.LogLevel, []string{"debug", "info", "warn", "error"}}),
 		option("log-format", "format of the log on standard error", choice{&c.LogFormat, []string{"text", "json"}}),
 	}
@@ -182,8 +182,8 @@ func (c *Config) accessOptions() []Option {
 		option("allow-origin", "other web origins (https://host) whose pages may use the API",
 			list{&c.AllowOrigins, checkOrigin}),
 		option("super", "administrator with all permissions, as user:base64(sha1(user:password)), or as sasl:NAME on the ZooKeeper port", digest{&c.Super}),
-		option("admin-token-file", "file with a token; a new cluster then starts closed, with this token for its account admin. "+
-			"A cluster that has ever had a node doesn't read it (default: a new cluster is open)", path{&c.AdminTokenFile}),
+		option("admin-token-file", "file with a token; at its start, the member closes a cluster that has no rules, and gives this token "+
+			"to the account admin. A member that listens beyond loopback creates no cluster without this option or insecure", path{&c.AdminTokenFile}),
 		option("audit", "what the audit log records: administration and refused requests (security), all writes as well, or nothing",
 			choice{&c.Audit, []string{"security", "writes", "off"}}),
 		option("audit-log", "file for the audit log, opened again on SIGHUP (default: standard error)", path{&c.AuditLog}),

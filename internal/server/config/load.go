@@ -241,6 +241,17 @@ func (c *Config) PublicAddress() string {
 	return ""
 }
 
+// NetworkAddress returns an address for clients of any protocol that other machines may be able to
+// reach, or "".
+func (c *Config) NetworkAddress() string {
+	for _, addr := range []string{c.Listen, c.PlainListen, c.ZooKeeper.Listen, c.ZooKeeper.TLSListen, c.DNSListen} {
+		if addr != "" && exposed(addr) {
+			return addr
+		}
+	}
+	return ""
+}
+
 // exposed reports whether other machines may be able to connect to an address.
 func exposed(addr string) bool {
 	host, _, _ := net.SplitHostPort(addr)

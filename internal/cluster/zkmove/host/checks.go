@@ -92,7 +92,8 @@ func (h *Host) checkOptions() error {
 func (h *Host) checkCoordStarts() error {
 	text, err := as(coordUser, command{"coord", "check-config", h.CoordFile}).run(nil, nil)
 	for line := range strings.Lines(text + "\n") {
-		if strings.HasPrefix(line, "warning") && err == nil {
+		irrelevant := strings.Contains(line, "may not create a cluster") // the move restores one
+		if strings.HasPrefix(line, "warning") && !irrelevant && err == nil {
 			h.Text.WriteString(line)
 		}
 	}
