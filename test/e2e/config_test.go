@@ -73,7 +73,8 @@ func TestRefusedConfigurations(t *testing.T) {
 		{append(alone, "--listen", port), 1, "another process listens there"},
 		{append(alone, "--listen", testenv.FreeAddr(t), "--peer-listen", port, "--cluster", "n1="+port+",n2=127.0.0.1:1"), 1,
 			"another process listens there"},
-		{append(alone, "--listen", "192.0.2.1:7070"), 1, "this machine has no such address"},
+		{append(alone, "--listen", "192.0.2.1:7070", "--insecure"), 1, "this machine has no such address"},
+		{[]string{"--data-dir", filepath.Join(dir, "new"), "--listen", "192.0.2.1:7070"}, 2, "would be open to every caller"},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), slowest)
 		cmd := exec.CommandContext(ctx, binary, append([]string{"serve"}, test.args...)...)

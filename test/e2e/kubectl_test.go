@@ -24,6 +24,7 @@ type kubectl struct {
 	all      map[string]*manifest
 	ca       string
 	tls      string            // the volume of the certificate
+	admin    string            // the volume of the administrator's token
 	running  map[string]bool   // by the name of the pod
 	applied  map[string]bool   // by the name of the file
 	files    map[string][]byte // in the working directory
@@ -33,7 +34,7 @@ const rollout = "./rollout"
 
 func newKubectl(t *testing.T) *kubectl {
 	k := &kubectl{
-		cluster: &cluster{t: t}, all: readManifests(t), ca: newCA(t),
+		cluster: &cluster{t: t}, all: readManifests(t), ca: newCA(t), admin: t.TempDir(),
 		running: map[string]bool{}, applied: map[string]bool{}, files: map[string][]byte{},
 	}
 	k.tls = k.issue("coord-members")
@@ -118,11 +119,7 @@ func (k *kubectl) imitate(t *testing.T, line string) {
 	case line == "rollout restart statefulset/coord":
 		k.restart(t)
 	case command == "create secret generic coord-admin --from-file":
-		token := []byte(spec.NewToken())
-		for _, p := range k.members {
-			orPanic(0, os.MkdirAll(filepath.Join(p.dir, "admin"), 0o775))
-			orPanic(0, os.WriteFile(filepath.Join(p.dir, "admin", "token"), token, 0o600))
-		}
+		orPanic(0, os.WriteFile(filepath.Join(k.admin, "token"), []byte(spec.NewToken()), 0o600))
 	case line == rollout:
 		k.untilReady(t)
 	case verb != "apply" && verb != "delete" && verb != "wait":

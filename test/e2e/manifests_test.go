@@ -141,8 +141,8 @@ func (k *kubectl) podEnv(p *process, pod container) (list []string) {
 		moves = append(moves, q.name+"."+k.set().ServiceName+":7071", q.peers)
 	}
 	for _, m := range pod.Mounts {
-		dir := k.tls
-		if m["name"] != "tls" {
+		dir := map[string]string{"tls": k.tls, "admin": k.admin}[m["name"]]
+		if dir == "" {
 			dir = filepath.Join(p.dir, m["name"])
 			orPanic(0, os.MkdirAll(dir, 0o775))
 		}
@@ -290,7 +290,7 @@ func TestKubernetesPods(t *testing.T) {
 	}
 
 	whole := k.files["coord.backup"]
-	k.files["coord.backup"], k.applied = whole[:len(whole)/2], map[string]bool{}
+	k.files["coord.backup"], k.applied = whole[:len(whole)/2], map[string]bool{"access.yaml": true}
 	for _, line := range commandsOf(t, "Restore") {
 		if line != rollout { // would wait for ever
 			k.run(t, line, strings.Contains(line, "/coord restore"))
