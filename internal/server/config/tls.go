@@ -9,8 +9,8 @@ func (c *Config) tlsOptions() []Option {
 		option("tls-peers", "whether a member with tls-dir requires TLS of other members; use optional only while a cluster switches to TLS",
 			choice{&c.TLSPeers, []string{"required", "optional"}}),
 		option("plain-listen", "second address of a member with tls-dir, for clients without TLS (default: none)", address{&c.PlainListen}),
-		option("insecure", "trust the network: create a cluster without admin-token-file although other machines can connect, "+
-			"and don't warn of missing TLS or rules", boolean{&c.Insecure}),
+		option("insecure", "trust the network: don't warn of missing TLS or rules, and let coord serve create an open cluster "+
+			"that other machines can reach", boolean{&c.Insecure}),
 	}
 }
 
