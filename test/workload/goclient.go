@@ -40,8 +40,12 @@ func newGoClient(r *Round) *goClient {
 // NewClient returns a Go client with the endpoints of some machines.
 func (r *Round) NewClient(machines []*Machine, options ...coord.Option) *coord.Client {
 	options = append([]coord.Option{coord.WithTLS(r.TLS), coord.WithDialer(r.NewDialer())}, options...)
+	scheme := "http://"
+	if r.TLS != nil {
+		scheme = "https://"
+	}
 	for _, m := range machines {
-		options = append(options, coord.WithEndpoints(m.IP+HTTPPort))
+		options = append(options, coord.WithEndpoints(scheme+m.IP+HTTPPort))
 	}
 	c, err := coord.New(options...)
 	if err != nil {
