@@ -1,8 +1,10 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"os"
 
 	"github.com/coord-kv/coord/internal/cluster/backup"
 	"github.com/coord-kv/coord/internal/cluster/storage"
@@ -40,7 +42,19 @@ func checkFirstStart(o *config.Config) error {
 	if storage.CheckFiles(o.DataDir) != nil { // the directory has lost files, which opening it reports
 		return nil
 	}
-	return createsNoCluster(o.Name, CheckNewCluster(o))
+	return createsNoCluster(o.Name, cmp.Or(CheckNewCluster(o), checkAdminTokenFile(o.AdminTokenFile)))
+}
+
+// checkAdminTokenFile keeps a mistyped name from leaving data without rules, which would start open
+// once the option is removed. It spares a pipe, which can be read only once.
+func checkAdminTokenFile(file string) error {
+	if info, err := os.Stat(file); file == "" || (err == nil && info.Mode()&os.ModeNamedPipe != 0) {
+		return nil
+	}
+	if _, err := readAdminToken(file); err != nil {
+		return fmt.Errorf("admin-token-file: %w", err)
+	}
+	return nil
 }
 
 // joinOnly returns why a member without data may not create a cluster, or nil if it may.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/server/config"
 )
@@ -61,6 +62,18 @@ func TestNoClusterByAccident(t *testing.T) {
 		expect("joinOnly", s.joinOnly(spec), c.want)
 		s.Development = true
 		expect("joinOnly in coord dev", s.joinOnly(spec), "")
+	}
+}
+
+func TestSingleMemberNeedsItsToken(t *testing.T) {
+	t.Chdir(t.TempDir())
+	writeFiles(t, map[string][]byte{"token": []byte(spec.NewToken()), "password": []byte("secret")})
+	for file, starts := range map[string]bool{"token": true, "password": false, "mistyped": false} {
+		o := config.New()
+		o.DataDir, o.AdminTokenFile = "data", file
+		if err := checkFirstStart(o); (err == nil) != starts {
+			t.Errorf("with the file %s, checkFirstStart returns %v; want a start: %t", file, err, starts)
+		}
 	}
 }
 
