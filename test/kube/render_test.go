@@ -155,7 +155,7 @@ extraEnv: [{name: COORD_MAX_REQUESTS, value: 1000000}]
 func TestOpenOnlyOnRequest(t *testing.T) {
 	for set, want := range map[string]map[string]string{
 		"admin.enabled=true":  {"COORD_ADMIN_TOKEN_FILE": "/admin/token"},
-		"admin.enabled=false": {"COORD_ADMIN_TOKEN_FILE": "", "COORD_INSECURE": "true"},
+		"admin.enabled=false": {"COORD_INSECURE": "true"},
 	} {
 		if got := decode[object](objects(t, "--set", set)["ConfigMap/coord-access"]).Data; !maps.Equal(got, want) {
 			t.Errorf("with %s, the members get %v; want %v", set, got, want)

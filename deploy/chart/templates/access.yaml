@@ -4,7 +4,8 @@ apiVersion: v1
 kind: ConfigMap
 {{ include "coord.metadata" (dict "root" . "name" "coord-access") }}
 data:
-  COORD_ADMIN_TOKEN_FILE: {{ ternary "" "/admin/token" (not .Values.admin.enabled) | quote }}
-  {{- if not .Values.admin.enabled }}
+  {{- if .Values.admin.enabled }}
+  COORD_ADMIN_TOKEN_FILE: "/admin/token"
+  {{- else }}
   COORD_INSECURE: "true"
   {{- end }}
