@@ -249,7 +249,9 @@ func TestClearConfiguration(t *testing.T) {
 		history clear /config => the versions of /config/pay and /config/shop show them.*exit 4
 		history clear / => the versions of /config/pay and /config/shop show them.*exit 4
 		rm -R /config/pay/.history
-		history clear /config/pay/key => deleted versions of /config/pay.*coord history clear /config/pay\nexit 4
+		history /config/pay/.history -R => SECRET
+		history clear /config/pay/key => ^erased the history
+		history /config/pay/.history -R => ^TIME[^\n]*\n([^\n]*history_cleared[^\n]*\n)+the history reaches
 		history clear /config/pay => ^erased the history of /config/pay\nthe write-ahead log
 		history /config/pay -R => ^TIME[^\n]*\n([^\n]*history_cleared[^\n]*\n)+the history reaches
 		history clear /config/pay/key => ^erased the history
