@@ -195,6 +195,15 @@ func (co *company) expectClient(t *testing.T, program string) {
 		}
 		co.must(t, "", both+"team.token; "+program)
 	})
+	t.Run("context of the program", func(t *testing.T) {
+		// A nested command goes to that context. A library can't, and must not use the command's.
+		if out, _ := co.run(t, openCluster(t), "coord -c team lock $NAME -- env COORD_CONTEXT=other "+program); !regexp.MustCompile(`got \[\]|reads no contexts`).MatchString(out) {
+			t.Errorf("got\n%s\nwant the other cluster, or a refusal", out)
+		}
+		if out := co.must(t, forbiddenCluster(t), "coord -c team lock $NAME -- env COORD_CONTEXT=team "+program); !strings.Contains(out, `"id":"team"`) {
+			t.Errorf("got\n%s\nwant the account team", out)
+		}
+	})
 	t.Run("token without a scheme", func(t *testing.T) {
 		out, err := co.run(t, "", "COORD_ENDPOINTS=coord.invalid COORD_TOKEN_FILE=team.token "+program)
 		if err == nil || !strings.Contains(out, "https://coord.invalid, or http://coord.invalid") {
@@ -307,6 +316,7 @@ func TestOtherCluster(t *testing.T) {
 
 	const hook = "watch / -R --since 1 --once --exec "
 	const exported = "export COORD_ENDPOINTS=$HOME_CLUSTER COORD_CACERT=ca/ca.crt COORD_TOKEN_FILE=ops.token\n"
+	const otherHasToken = "coord contexts add other -e $OTHER --token-file team.token 2>/dev/null\n"
 	for _, c := range []struct{ script, want string }{
 		{exported + "coord -q -c other whoami -o json", `^WARNING: --context other overrides COORD_ENDPOINTS, COORD_TOKEN_FILE and COORD_CACERT\n.*got \[\]`},
 		{exported + "coord -c other contexts use ops; coord -c ops whoami -o json", `^\{`},
@@ -319,7 +329,17 @@ func TestOtherCluster(t *testing.T) {
 		{"coord contexts use ops; coord -e $OTHER whoami -o json", `got \[\]`},
 		{"coord -c ops -e $OTHER,$HOME_CLUSTER contexts explain", `aren't sent(?s:.*)\ntoken +- +default`},
 		{"coord -c ops lock a -- env COORD_CONTEXT=other coord whoami -o json", `^[^W]*got \[\]`},
-		{"COORD_CONTEXT=other coord -e $SOCKET lock i -- env COORD_CONTEXT=other coord whoami -o json", `got \[\]`},
+		{"COORD_CONTEXT=other coord -e $SOCKET lock i -- env -u COORD_ENDPOINTS coord whoami -o json", `got \[\]`},
+		{exported + "COORD_TOKEN_FILE=team.token coord lock m -- env COORD_CONTEXT=ops coord whoami || true", `contradicts COORD_TOKEN_FILE`},
+		{exported + "COORD_TOKEN_FILE=team.token coord lock n --token-file ops.token -- coord locks acquire o || true", `put COORD_SESSION= before`},
+		{otherHasToken + "COORD_TOKEN_FILE=team.token coord -c ops lock p -- coord whoami", `user:ops`},
+		{otherHasToken + "COORD_TOKEN_FILE=team.token coord -e $HOME_CLUSTER --tls-dir ca --token-file ops.token lock q -- coord whoami", `user:ops`},
+		{"COORD_TOKEN_FILE=team.token coord -c ops lock r -- coord whoami", `user:ops`},
+		{otherHasToken + "COORD_TOKEN_FILE=ops.token coord -c team lock s -- echo ran || echo $?", `unclear which credentials.*\n.*\n.*-- env .*\n125\n$`},
+		{otherHasToken + "COORD_TOKEN_FILE=ops.token coord -c team " + hook + "true || true", `unclear which credentials`},
+		{otherHasToken + "COORD_TOKEN_FILE=ops.token coord -c ops lock t -- coord whoami", `user:ops`},
+		{"COORD_CONTEXT=team coord lock u -- env XDG_CONFIG_HOME=$PWD/ops.token coord whoami", `user:team`},
+		{"cat >>$XDG_CONFIG_HOME/coord/contexts.yaml <<<'  old: {endpoints: [n1], user: ann}'; coord -q -c old get / || true", `correct the endpoints of context old in /`},
 		{"COORD_CONTEXT=ops coord --token-file team.token lock j -- coord whoami", `user:team`},
 		{"coord -c ops lock k -- env COORD_CONTEXT=other COORD_TOKEN_FILE=team.token coord whoami -o json", `got \[Bearer`},
 		{"coord -c ops lock l -- env COORD_CONTEXT=ops COORD_TOKEN_FILE=team.token coord whoami || true", `contradicts COORD_TOKEN_FILE`},

@@ -2089,6 +2089,7 @@ var Settings = class {
     this.context = options.tls && (0, import_node_tls2.createSecureContext)(options.tls);
     this.tlsFiles = options.tls ? [] : tlsFiles();
     this.tlsTimes = "";
+    if (!String(options.endpoints ?? "")) checkContext();
     const listed = String(options.endpoints ?? "") || process.env.COORD_ENDPOINTS;
     const texts = listed?.match(/[^,\s]+/g) ?? ["127.0.0.1"];
     const filled = options.tls ? [] : withOuterTls(inherits, this.tlsFiles);
@@ -2179,6 +2180,16 @@ function checkTokenFile(token) {
   }
 }
 __name(checkTokenFile, "checkTokenFile");
+function checkContext() {
+  const { env } = process;
+  const changed = env.COORD_OUTER_DIGESTS?.split(",")[2] && !unchanged(2, ["CONTEXT"]);
+  const other = env.COORD_CONTEXT && env.COORD_CONTEXT !== env.COORD_OUTER_CONTEXT;
+  if (!changed || !other || env.COORD_ENDPOINTS !== env.COORD_OUTER_ENDPOINTS) return;
+  throw new TypeError(
+    "COORD_CONTEXT may name another cluster than the outer command's, and the library reads no contexts; set COORD_ENDPOINTS to that cluster, or unset COORD_CONTEXT"
+  );
+}
+__name(checkContext, "checkContext");
 function checkScheme(text) {
   if (text.includes("://") || LOCAL.test(endpoint(text, "http").host)) return;
   throw new TypeError(

@@ -50,6 +50,7 @@ export class Settings {
     this.tlsFiles = options.tls ? [] : tlsFiles();
     this.tlsTimes = "";
 
+    if (!String(options.endpoints ?? "")) checkContext();
     const listed = String(options.endpoints ?? "") || process.env.COORD_ENDPOINTS;
     const texts = listed?.match(/[^,\s]+/g) ?? ["127.0.0.1"];
 
@@ -159,6 +160,18 @@ function checkTokenFile(token) {
   if (readable(path) && !["", token].includes(readText(path))) {
     throw new TypeError("COORD_TOKEN and COORD_TOKEN_FILE have different tokens; unset one");
   }
+}
+
+/** As CheckContext in the Go package internal/protocol/outer. */
+function checkContext() {
+  const { env } = process;
+  const changed = env.COORD_OUTER_DIGESTS?.split(",")[2] && !unchanged(2, ["CONTEXT"]);
+  const other = env.COORD_CONTEXT && env.COORD_CONTEXT !== env.COORD_OUTER_CONTEXT;
+  if (!changed || !other || env.COORD_ENDPOINTS !== env.COORD_OUTER_ENDPOINTS) return;
+  throw new TypeError(
+    "COORD_CONTEXT may name another cluster than the outer command's, and the library reads no " +
+      "contexts; set COORD_ENDPOINTS to that cluster, or unset COORD_CONTEXT",
+  );
 }
 
 /**

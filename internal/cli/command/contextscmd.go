@@ -40,7 +40,7 @@ A command takes its cluster and its caller from the first of these that has them
 
 The credentials of 2, 4, 5 and 6 go only to their own endpoints. If --context names another cluster than the command
 would use without it, the variables of endpoints, credentials and TLS are ignored, with a warning. A COORD_CONTEXT that
-the program of 4 sets counts like --context. Variables that contradict each other are an error, unless a flag decides.`,
+the program of 4 sets wins over 4. Variables that contradict each other are an error, unless a flag decides.`,
 	})
 	c.AddCommand(contextLs(g), contextAdd(g), contextUse(), contextRm(), Explain(g))
 	return c
@@ -147,13 +147,12 @@ environment, because that may belong to another cluster. Commands that are runni
 			return UsageError(c, err)
 		}
 
-		exported := exportedTokenVariable()
 		err = editContexts(func(all *contexts) error {
-			if exported != "" && !cx.hasCredentials() && all.Contexts[args[0]].hasCredentials() {
+			if !cx.hasCredentials() && all.Contexts[args[0]].hasCredentials() {
 				return &Error{
 					Code: ExitUsage, Err: fmt.Errorf("context %s would lose its credentials", Pasteable(args[0])),
-					Why:  exported + " isn't stored, because it may belong to another cluster",
-					Next: "give --token-file FILE, or --token-file - and the token as input; for a context without a token, unset " + exported,
+					Why:  "this line has no --token-file, and exported tokens aren't stored, so nothing was changed",
+					Next: "give --token-file FILE, or --token-file - and the token as input; to drop the credentials, first run: " + Proposal("contexts rm", args[0]),
 				}
 			}
 			all.Contexts[args[0]] = cx
@@ -168,7 +167,7 @@ environment, because that may belong to another cluster. Commands that are runni
 		}
 
 		g.Note("context %s has %s", Pasteable(args[0]), stored)
-		if exported != "" && !cx.hasCredentials() {
+		if exported := exportedTokenVariable(); exported != "" && !cx.hasCredentials() {
 			g.Note("%s isn't stored; if this cluster needs it, add the context again with --token-file", exported)
 		}
 		for _, name := range []string{"cacert", "tls-dir"} {

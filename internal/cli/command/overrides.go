@@ -18,17 +18,25 @@ import (
 
 // This file has the conflicts between a context and the variables.
 
+// exportedEndpoints returns those of COORD_ENDPOINTS, or nil.
+func exportedEndpoints() []string {
+	if list := os.Getenv("COORD_ENDPOINTS"); list != "" {
+		return strings.Split(list, ",")
+	}
+	return nil
+}
+
 // overrideVariables forgets the variables that a typed context overrides, and returns the names of
 // those that say something else than the context.
 //
 // The variables are meant for the cluster that the command would use without the flag. If the
 // context is another cluster, they must not even fill its gaps: an open staging cluster would get
 // the token of production.
-func (g *Globals) overrideVariables(all *contexts, cx aContext) (names []string) {
+func (g *Globals) overrideVariables(cx aContext) (names []string) {
 	secure := g.hasTLS() || cx.hasTLS()
-	meant := all.Contexts[cmp.Or(os.Getenv("COORD_CONTEXT"), all.Current)].Endpoints
-	if list := os.Getenv("COORD_ENDPOINTS"); list != "" {
-		meant = strings.Split(list, ",")
+	meant := exportedEndpoints()
+	if meant == nil {
+		meant = g.usualContext.Endpoints
 	}
 	own := cx.Endpoints
 	if g.from["endpoints"] == byFlag {
@@ -84,9 +92,9 @@ func contradictingVariables(name string, cx aContext) (names []string) {
 	if other := os.Getenv("COORD_CONTEXT"); other != "" && other != name {
 		names = append(names, "COORD_CONTEXT")
 	}
-	if list := os.Getenv("COORD_ENDPOINTS"); list != "" && !isSocket(strings.Split(list, ",")) {
+	if list := exportedEndpoints(); list != nil && !isSocket(list) {
 		secure := cx.hasTLS() || os.Getenv("COORD_CACERT")+os.Getenv("COORD_TLS_DIR") != ""
-		if !endpoint.Overlap(cx.Endpoints, strings.Split(list, ","), secure) {
+		if !endpoint.Overlap(cx.Endpoints, list, secure) {
 			names = append(names, "COORD_ENDPOINTS")
 		}
 	}

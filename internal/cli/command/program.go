@@ -1,16 +1,12 @@
 package command
 
 import (
-	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/coord-kv/coord/internal/base/certs"
-	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/cli/child"
-	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/outer"
 	"github.com/coord-kv/coord/internal/server/config"
 )
@@ -19,7 +15,7 @@ import (
 // precedence, except for the endpoints.
 func (g *Globals) StartProgram(c child.Command) (*child.Process, error) {
 	variables := g.callerVariables()
-	if g.programHasIdentity() {
+	if g.exportedFor() == forProgram {
 		g.leaveIdentity(variables)
 	} else if token := g.tokenWithoutFile(); token != "" {
 		c.Secrets = append(c.Secrets, child.Secret{Variable: outer.TokenFile, Data: []byte(token + "\n")})
@@ -76,48 +72,11 @@ func (g *Globals) callerVariables() map[string]string {
 	if g.from["context"] == byFlag && os.Getenv("COORD_CONTEXT") != "" {
 		env["COORD_CONTEXT"] = g.context
 	}
-	if g.contextUnused { // so that it counts as a choice if the program sets the same one
-		env["COORD_CONTEXT"] = ""
-	}
 
 	getenv := getenvWith(env)
 	env[outer.Digests] = outer.Digest(getenv, outer.IdentityVariables...) + "," +
-		outer.Digest(getenv, outer.TrustVariables...) + "," + outer.Digest(getenv, "COORD_CONTEXT")
+		outer.Digest(getenv, outer.TrustVariables...) + "," + outer.Digest(getenv, outer.ContextVariable)
 	return env
-}
-
-// programHasIdentity reports whether the variables have credentials for this cluster, and the
-// command line has named others. Those are then for this command alone, and may have more rights.
-func (g *Globals) programHasIdentity() bool {
-	typed := func(name string) bool { return g.from[name] == byFlag }
-	meant := os.Getenv("COORD_ENDPOINTS")
-	switch {
-	case !g.contextDecides && !slices.ContainsFunc(identitySettings, typed):
-		return false
-	case len(g.withheld) > 0, meant != "" && !endpoint.Overlap(strings.Split(meant, ","), g.Endpoints, g.hasTLS()):
-		return false // the variables are those of another cluster
-	}
-
-	path := func(variable string) string {
-		p, _ := userfile.Path(os.Getenv(variable)) // the program reports the error
-		return p
-	}
-	cert := certs.ClientFiles{Dir: path("COORD_TLS_DIR"), Cert: path("COORD_CERT")}.Resolved().Cert
-	token := cmp.Or(envToken(), outer.ExportedFileToken(), path("COORD_TOKEN_FILE")) // a path equals no token
-	own := [...]string{os.Getenv("COORD_USER"), token, absolute(cert)}
-	return own != [3]string{} && own != [...]string{g.User, g.token, absolute(g.tls.files.Resolved().Cert)}
-}
-
-// leaveIdentity takes this command's credentials out of variables. Those of an outer command stay
-// if they apply, because the user's variables may be those of another cluster than that command's.
-func (g *Globals) leaveIdentity(variables map[string]string) {
-	_, sameCluster := outer.For(g.Endpoints, g.hasTLS(), false)
-	for _, name := range []string{outer.Context, outer.User, outer.TokenFile, outer.Cert, outer.Key} {
-		variables[name] = ""
-		if sameCluster && outer.InheritsIdentity() {
-			variables[name] = os.Getenv(name)
-		}
-	}
 }
 
 // getenvWith returns a function that reads the environment as it is with these variables.
@@ -128,14 +87,6 @@ func getenvWith(variables map[string]string) func(string) string {
 		}
 		return os.Getenv(name)
 	}
-}
-
-// programChoseContext reports whether this process runs under a command, and has changed
-// COORD_CONTEXT, but not the endpoints that it got.
-func programChoseContext() bool {
-	digests := strings.Split(os.Getenv(outer.Digests), ",")
-	return len(digests) > 2 && digests[2] != outer.Digest(os.Getenv, "COORD_CONTEXT") &&
-		os.Getenv("COORD_ENDPOINTS") == os.Getenv(outer.Endpoints)
 }
 
 // sharesTokenFile reports whether the token has a file that another process can read again.

@@ -77,7 +77,8 @@ func (a *Invocation) SecretToSend(ctx context.Context, id string) (string, error
 	if secret == "" {
 		return "", NoSecret(id)
 	}
-	return secret, a.checkOrigin(ctx, originOf(id, secret), "to work without that session and its locks, put COORD_SESSION= before this command")
+	return secret, a.checkOrigin(ctx, originOf(id, secret),
+		"name the session's cluster with --context or --endpoints; to work without that session and its locks, put COORD_SESSION= before this command")
 }
 
 // PreviousSecret returns COORD_PREVIOUS_SECRET, or an error if it belongs to another cluster.

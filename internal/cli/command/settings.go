@@ -135,25 +135,25 @@ func (g *Globals) forget(name string) {
 
 // readContext applies the context of the command, or else the settings of an outer command.
 func (g *Globals) readContext() error {
-	// A program's context wins over what it has only inherited from its command.
-	chosen := g.from["context"] == byVariable && programChoseContext()
+	chosen := g.from["context"] == byVariable && outer.ChoseContext()
 	if chosen && g.from["endpoints"] == byVariable {
 		delete(g.from, "endpoints")
 	}
-	g.contextDecides = g.from["context"] == byFlag || (chosen && outer.InheritsIdentity())
 
 	// A command that names only its endpoints must work whatever the state of the contexts.
 	hasEndpoints := g.from["endpoints"] != byDefault
 	optional := hasEndpoints && g.from["context"] == byDefault
 	all, err := loadContexts()
-	if err != nil && !optional {
-		return err
-	} else if err != nil {
+	if err != nil {
 		all = &contexts{}
 	}
+	g.usualContext = all.Contexts[cmp.Or(os.Getenv("COORD_CONTEXT"), all.Current)]
 
 	if hasEndpoints && g.from["context"] != byFlag && !chosen && g.applyOuter(all) {
 		return nil
+	}
+	if err != nil && !optional {
+		return err
 	}
 	if g.from["context"] == byDefault {
 		g.context = all.Current
@@ -162,10 +162,13 @@ func (g *Globals) readContext() error {
 	if !known && g.context != "" && !optional {
 		return noContext(g.context, ExitUsage)
 	} else if known {
+		// A program's context wins over what it has only inherited for another cluster.
+		leaves := chosen && outer.InheritsIdentity() && !endpoint.Overlap(cx.Endpoints, exportedEndpoints(), cx.hasTLS())
+		g.contextDecides = g.from["context"] == byFlag || leaves
 		if err := g.checkContextVariable(cx); err != nil {
 			return err
 		}
-		g.applyContext(all, cx)
+		g.applyContext(cx)
 	}
 
 	if g.inContext == nil {
@@ -175,9 +178,9 @@ func (g *Globals) readContext() error {
 }
 
 // applyContext takes from a context what the stronger sources have left open.
-func (g *Globals) applyContext(all *contexts, cx aContext) {
+func (g *Globals) applyContext(cx aContext) {
 	if g.contextDecides {
-		if names := g.overrideVariables(all, cx); len(names) > 0 && g.from["context"] == byFlag {
+		if names := g.overrideVariables(cx); len(names) > 0 && g.from["context"] == byFlag {
 			g.Warn("--context %s overrides %s", Pasteable(g.context), phrase.List(names, "and"))
 		}
 	}
@@ -186,7 +189,6 @@ func (g *Globals) applyContext(all *contexts, cx aContext) {
 	case g.from["endpoints"] == byDefault:
 		g.Endpoints, g.from["endpoints"] = slices.Clone(cx.Endpoints), byContext
 	case !endpoint.Covers(cx.Endpoints, g.Endpoints, g.hasTLS() || cx.hasTLS()):
-		g.contextUnused = !endpoint.Overlap(cx.Endpoints, g.Endpoints, g.hasTLS() || cx.hasTLS())
 		if g.from["context"] == byFlag && !g.usesSocket() && !g.hasCredentials() && cx.hasCredentials() {
 			g.Note("the credentials of context %s aren't sent, because it doesn't list all of --endpoints", Pasteable(g.context))
 		}

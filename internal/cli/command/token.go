@@ -29,7 +29,7 @@ func TokenIn(raw []byte) (string, error) {
 	case len(words) == 0:
 		err = fmt.Errorf("it is empty, and %w", err)
 	case len(words) > 1 && spec.IsToken(words[0]) && spec.IsToken(words[1]):
-		err = fmt.Errorf("it has several tokens, and %w", err)
+		err = fmt.Errorf("it has several tokens (after >>, the last is the newest), and %w", err)
 	}
 	return text, err
 }

@@ -14,8 +14,8 @@ func configKeys(c *Cluster) (all []health.Finding) {
 			what, remove = "rule", step("then remove the rule, once the key is gone or needs no protection", "coord", "rules", "rm", k.Path)
 		}
 		all = append(all, finding(condition.Warning,
-			"the "+what+" of "+k.Path+" doesn't hide its value: the versions of "+op.Parent(k.Path)+" show it to their readers",
-			step("if it is a secret, move the key to a separate configuration with its own rule, and change the secret"), remove))
+			"the "+what+" of "+k.Path+" doesn't hide its value from the readers of "+op.Parent(k.Path)+", whose versions show it",
+			step("if the key needs other readers, move it to a separate configuration with its own rule; change it if it is a secret"), remove))
 	}
 	return all
 }

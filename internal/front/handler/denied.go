@@ -43,7 +43,7 @@ func nameACL(o op.Op, res *op.Result) *op.Result {
 		}
 	case *op.SetQuota:
 		if _, isPrefix := rulekey.Split(x.Path); isPrefix {
-			e.Detail = "only an administrator may change the quota of a prefix"
+			e.Detail = "only an administrator may change the quota of a prefix, so others must take prefix_quotas out of a file to import"
 		}
 	case *op.SetACL:
 		e.Detail = "changing the ACL of " + e.Path + " needs admin"

@@ -31,9 +31,11 @@ const (
 	Cert      = "COORD_OUTER_CERT"
 	Key       = "COORD_OUTER_CERT_KEY"
 
-	// Digests has the digests of IdentityVariables and TrustVariables as the program got them, with
-	// a comma between. Further elements are for the command alone.
+	// Digests has the digests of IdentityVariables, TrustVariables and ContextVariable as the program
+	// got them, with commas between.
 	Digests = "COORD_OUTER_DIGESTS"
+
+	ContextVariable = "COORD_CONTEXT"
 )
 
 // A program that changes one of these variables chooses its own identity, or its own CA. The
@@ -103,6 +105,24 @@ func For(endpoints []string, secure, ownIdentity bool) (c Caller, ok bool) {
 func InheritsIdentity() bool {
 	first, _, _ := strings.Cut(os.Getenv(Digests), ",")
 	return first == Digest(os.Getenv, IdentityVariables...)
+}
+
+// ChoseContext reports whether this process runs under a command, and has set ContextVariable to
+// another value than it got, but has left the endpoints.
+func ChoseContext() bool {
+	digests := strings.Split(os.Getenv(Digests), ",")
+	changed := len(digests) > 2 && digests[2] != Digest(os.Getenv, ContextVariable)
+	return changed && os.Getenv(ContextVariable) != "" && os.Getenv("COORD_ENDPOINTS") == os.Getenv(Endpoints)
+}
+
+// CheckContext is for a library that takes its endpoints from the environment. It reads no
+// contexts, so it would use the command's cluster although the program has asked for another.
+func CheckContext() error {
+	if !ChoseContext() || os.Getenv(ContextVariable) == os.Getenv(Context) {
+		return nil
+	}
+	return errors.New("COORD_CONTEXT may name another cluster than the outer command's, and the library reads no contexts; " +
+		"set COORD_ENDPOINTS to that cluster, or unset COORD_CONTEXT")
 }
 
 // Lasting reports whether a path means the same file for other processes, and later.

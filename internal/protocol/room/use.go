@@ -102,5 +102,8 @@ func listRecipes(dir string) string {
 	if dir == "/fences" || dir == "/double-barriers" { // no command lists these
 		return "delete the recipes that are no longer needed"
 	}
+	if dir == "/config" { // config rm deletes only keys
+		return "list the configurations with coord config ls, and delete those that are no longer needed with coord rm -R /config/NAME"
+	}
 	return "list the recipes with coord " + op.Base(dir) + " ls, and delete those that are no longer needed"
 }
