@@ -80,7 +80,8 @@ class OuterTest(unittest.TestCase):
 
         for endpoints in ["http://a", "https://a", "LOCALHOST:1", "127.1.2.3", "[::1]", "0.0.0.0"]:
             self.assertEqual(self.settings(endpoints, "", token=OWN).authorization, f"Bearer {OWN}")
-        self.assertEqual(self.settings("a", "", token=OWN, CACERT="ca").endpoints[0].scheme, "https")
+        with_ca = self.settings("a", "", token=OWN, CACERT="ca")
+        self.assertEqual(with_ca.endpoints[0].scheme, "https")
 
     def test_token_variables_must_agree(self):
         def authorization(file, token=None):
