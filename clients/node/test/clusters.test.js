@@ -7,7 +7,8 @@ const DOWN = { status: 503, code: "no_quorum", outcome: "refused" };
 const mixed = { code: "mixed_clusters", message: /\/\/a1 to a, and http:\/\/b1 to b/ };
 
 /** The first letter of a host is its cluster, but s is silent, and h hides the id. */
-function list(endpoints, respond = () => {}, idOf = () => {}) {
+function list(hosts, respond = () => {}, idOf = () => {}) {
+  const endpoints = hosts.split(",").map((host) => `http://${host}`);
   const [probes, warnings] = [[], []];
   const options = { endpoints, token: TOKEN, onWarning: (text) => warnings.push(text) };
   const { client, sent } = fake(respond, options, (request) => {
