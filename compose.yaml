@@ -1,6 +1,5 @@
 # Three members on one machine, reached at localhost:7070, 7080 and 7090.
 #
-#   echo COORD_JOURNAL_SIZE=256MiB > .env   (once: for coord history and coord undo; deleted values then stay readable)
 #   docker compose up --build --wait
 #   curl localhost:7070/v1/cluster
 #   docker compose down              (--volumes also deletes the data)
@@ -15,7 +14,7 @@ x-cluster: &cluster n1=n1:7071,n2=n2:7071,n3=n3:7071
 
 x-member: &member
   build: . # no image name: three builds of one name can collide
-  environment: {COORD_JOURNAL_SIZE: "${COORD_JOURNAL_SIZE:-0}"} # not fixed here, or a newer file would turn it on
+  environment: [COORD_JOURNAL_SIZE] # only if your shell or .env sets it
   restart: unless-stopped
   stop_grace_period: 30s # more than hand-over-timeout and drain-timeout together
   read_only: true

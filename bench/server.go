@@ -180,13 +180,15 @@ func member(name, binary, dir string, all []ports, i int) (system, *exec.Cmd, er
 		s := &service{variant: name, addr: addr, dir: data}
 		cmd := exec.Command(binary, "serve", "--name", memberName(i), "--data-dir", data, "--listen", addr, "--peer-listen", peer,
 			"--cluster", memberList(all, ""), "--log-level", "warn")
+		journal := "0" // its cost has a part of its own
+		if name == withJournal {
+			journal = "256MiB"
+		}
+		cmd.Args = append(cmd.Args, "--journal-size", journal)
 		if name == "coord-tls" {
 			options, err := s.useTLS(binary, dir, memberName(i))
 			cmd.Args = append(cmd.Args, options...)
 			return s, cmd, err
-		}
-		if name == withJournal {
-			cmd.Args = append(cmd.Args, "--journal-size", "256MiB")
 		}
 		if name == portSystem {
 			cmd.Args = append(cmd.Args, "--zk-listen", loopback(all[i].second), "--zk-session-max", stormTimeout.String())

@@ -13,8 +13,8 @@ backup-dir: /var/backups/coord
 # A member that other machines can reach creates no cluster without this, or "insecure: true".
 #admin-token-file: /etc/coord/admin.token
 
-# For coord history and coord undo. Deleted values then stay readable.
-#journal-size: 256MiB
+# The journal keeps deleted values, for coord history and coord undo. This turns it off:
+#journal-size: 0
 
 # Only if you have ZooKeeper's clients; see "coord manual zookeeper".
 # This port needs tls-dir:

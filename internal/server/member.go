@@ -10,6 +10,7 @@ import (
 
 	"github.com/coord-kv/coord/api"
 	"github.com/coord-kv/coord/internal/base/certs"
+	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/internal/cluster/backup"
 	"github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/cluster/peer"
@@ -166,7 +167,7 @@ func (s *server) open(spec Member) (*running, error) {
 	c := api.Config{
 		Backend: m, Name: spec.Name, Version: s.Version, Logger: log, Metrics: metrics,
 		AllowedHosts: s.Options.AllowHosts, AllowedOrigins: s.Options.AllowOrigins, Super: s.Options.Super, Limits: s.Options.Limits,
-		Settings: s.settings(spec), Audit: s.Audit, AuditWrites: s.Options.Audit == "writes", Development: s.Development, Lab: s.Lab,
+		Settings: s.settings(spec, m.JournalBytes()), Audit: s.Audit, AuditWrites: s.Options.Audit == "writes", Development: s.Development, Lab: s.Lab,
 		AllowsHost: func(name string) bool { return spec.certs != nil && spec.certs.Covers(name) },
 		NoFastPath: !s.Options.FastHTTP, Examine: r.examine, Platform: platform.Current(),
 	}
@@ -233,11 +234,14 @@ func (s *server) optionsOf(spec Member) *config.Config {
 }
 
 // settings returns the options of a member, for clients.
-func (s *server) settings(spec Member) []api.Setting {
+func (s *server) settings(spec Member, journalBytes int64) []api.Setting {
 	given, all := s.Options.Effective(), s.optionsOf(spec).Effective()
 	for i := range all {
 		if all[i].Value != given[i].Value {
 			all[i].From = "coord dev"
+		}
+		if all[i].Name == "journal-size" && s.Options.JournalBytes < 0 {
+			all[i].Value, all[i].From = units.FormatSize(journalBytes), "data directory"
 		}
 	}
 	return all

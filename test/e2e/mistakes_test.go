@@ -72,10 +72,10 @@ func TestCheckConfigOfRunningMember(t *testing.T) {
 	}
 }
 
-// Without journal-size, the commands that need a history say how to get one.
-func TestHistoryIsOffByDefault(t *testing.T) {
+// Without a journal, the commands that need a history say how to get one.
+func TestHistoryTurnedOff(t *testing.T) {
 	t.Parallel()
-	p := startCluster(t, 1).members[0]
+	p := (&cluster{t: t, env: []string{"COORD_JOURNAL_SIZE=0"}}).startMembers(t, 1).members[0]
 	p.must(t, "PUT", "/v1/nodes/a", "x", nil)
 	for _, args := range [][]string{{"history", "/a"}, {"get", "/a", "--at", "1"}, {"export", "/a", "--at", "1"}, {"undo", "/a", "--to", "1"}} {
 		expectOutput(t, 1, "set its option journal-size", nil, append([]string{binary, "-e", p.http}, args...)...)

@@ -38,6 +38,17 @@ func (d *Disk) journalBytes(n int64) int64 {
 	return min(d.Journal.Written(), math.MaxInt64-n)
 }
 
+// chooseJournalBytes keeps the option in the directory, so that a start without it deletes nothing.
+func (m *Member) chooseJournalBytes() error {
+	if m.cfg.JournalBytes < 0 {
+		m.cfg.JournalBytes = m.store.JournalBytes()
+	}
+	return m.store.SetJournalBytes(m.cfg.JournalBytes)
+}
+
+// JournalBytes returns the size limit of the journal, or 0 if there is none.
+func (m *Member) JournalBytes() int64 { return m.cfg.JournalBytes }
+
 // openJournal opens the journal, or deletes it if it is turned off: it could miss an erasure.
 func (m *Member) openJournal(s fsm.State) {
 	bytes := m.cfg.JournalBytes

@@ -66,7 +66,7 @@ type Config struct {
 	Replica       replica.Config  // times; ids and callbacks are set by Open
 	Disk          storage.Options // FS and Manifest are for tests; the other fields are set by Open
 	History       watch.Limits    // of the event history
-	JournalBytes  int64           // limit of the journal; 0 for none
+	JournalBytes  int64           // limit of the journal; 0 for none, and negative for that of the directory
 
 	// VerifyInterval is the pause between two readings of all files; a day by default.
 	VerifyInterval time.Duration
@@ -200,6 +200,9 @@ func (m *Member) prepare() (err error) {
 		return err
 	}
 	if err := m.identify(); err != nil {
+		return err
+	}
+	if err := m.chooseJournalBytes(); err != nil {
 		return err
 	}
 	if m.cfg.JoinOnly != nil && m.recovered.Identity.ClusterID == 0 {

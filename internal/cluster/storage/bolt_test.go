@@ -183,7 +183,7 @@ func boltFile(t *testing.T, dir string) []byte {
 	v, err := openValues(m, dir, new(faults))
 	must(t, err)
 	for n := range uint64(6) {
-		set := map[string][]byte{bootKey: encodeBoot(n)}
+		set := map[string][]byte{bootKey: encodeNumber(n)}
 		var change ChunkChange
 		for seq := n * 40; seq < n*40+40; seq++ {
 			change.Add = append(change.Add, Chunk{ChunkInfo{Seq: seq, First: seq, Last: seq}, bytes.Repeat([]byte{byte(seq)}, int(seq)*20)})

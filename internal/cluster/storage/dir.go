@@ -309,8 +309,5 @@ func openAndRead(fsys vfs.FS, name string, buf []byte) (vfs.File, []byte, error)
 	return f, buf, nil
 }
 
-// JournalDir returns the place for the journal, which may not exist yet.
-func (s *Store) JournalDir() (vfs.FS, string) { return s.fs, s.path(journalName) }
-
 // AdminSocket is the name of a socket that the running member creates in its directory.
 const AdminSocket = "admin.sock"

@@ -18,6 +18,7 @@ const (
 	peersKey        = "peers"
 	checkpointKey   = "checkpoint"
 	truncatedKey    = "torn"
+	journalKey      = "journal" // its size limit; directories from before release 0.12 lack the key
 	chunkPrefix     = "chunk/"
 	chunkInfoPrefix = "history/"
 )
@@ -80,9 +81,9 @@ func parsePeers(b []byte) (map[uint64]Peer, error) {
 	return peers, d.done()
 }
 
-func encodeBoot(n uint64) []byte { return binary.LittleEndian.AppendUint64(nil, n) }
+func encodeNumber(n uint64) []byte { return binary.LittleEndian.AppendUint64(nil, n) }
 
-func parseBoot(b []byte) (uint64, error) {
+func parseNumber(b []byte) (uint64, error) {
 	d := decoder{b: b}
 	n := d.u64()
 	return n, d.done()

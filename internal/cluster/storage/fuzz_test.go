@@ -148,7 +148,7 @@ func FuzzManifestValues(f *testing.F) {
 
 // FuzzValue decodes arbitrary values.
 func FuzzValue(f *testing.F) {
-	f.Add("boot", frameValue("boot", encodeBoot(3)))
+	f.Add("boot", frameValue("boot", encodeNumber(3)))
 	f.Add("", []byte{1, 2, 3})
 	f.Fuzz(func(t *testing.T, key string, framed []byte) {
 		value, _, err := parseValue(key, framed)

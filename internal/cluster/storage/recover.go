@@ -217,8 +217,9 @@ func (s *Store) readManifest() (*Recovered, error) {
 		key   string
 		parse func([]byte) error
 	}{
-		{bootKey, func(b []byte) (err error) { s.boot, err = parseBoot(b); return err }},
-		{skippedKey, func(b []byte) (err error) { s.skipped, err = parseBoot(b); return err }},
+		{bootKey, func(b []byte) (err error) { s.boot, err = parseNumber(b); return err }},
+		{skippedKey, func(b []byte) (err error) { s.skipped, err = parseNumber(b); return err }},
+		{journalKey, func(b []byte) error { n, err := parseNumber(b); s.journal = new(int64(n)); return err }},
 		{peersKey, func(b []byte) (err error) { r.Peers, err = parsePeers(b); return err }},
 		{checkpointKey, func(b []byte) (err error) { s.current, err = parseCheckpoint(b); return err }},
 		{truncatedKey, func([]byte) error { r.LogTruncated = true; return nil }},

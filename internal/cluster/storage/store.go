@@ -81,6 +81,7 @@ type Store struct {
 	identity Identity
 	boot     uint64
 	skipped  uint64  // boot numbers
+	journal  *int64  // size limit of the journal; nil if the directory has none on record
 	current  *Info   // the checkpoint
 	pending  []*Info // complete checkpoints that are neither current nor discarded yet
 	lock     io.Closer
@@ -113,6 +114,9 @@ func (s *Store) Identify(memberID uint64, name string) error {
 	defer s.mu.Unlock()
 	if s.identity.MemberID != 0 {
 		return fmt.Errorf("couldn't use %s for member %s: it belongs to member %s", s.dir, name, s.identity.Name)
+	}
+	if err := s.setJournalBytes(DefaultJournalBytes); err != nil { // first, so that a crash can't leave it out
+		return err
 	}
 	next := Identity{MemberID: memberID, Name: name, ConfState: &pb.ConfState{}}
 	return s.setIdentity(next)
@@ -179,10 +183,10 @@ func (s *Store) NextBoot() (uint64, error) {
 	set, skip := map[string][]byte{}, uint64(0)
 	if s.opt.RandomBoot && s.boot < 1<<23 { // replicas use 24 bits, and a crash loop must not use them up
 		skip = rand.Uint64N(1 << 10)
-		set[skippedKey] = encodeBoot(s.skipped + skip)
+		set[skippedKey] = encodeNumber(s.skipped + skip)
 	}
 	next := s.boot + 1 + skip
-	set[bootKey] = encodeBoot(next)
+	set[bootKey] = encodeNumber(next)
 	if err := s.room(manifestSpace); err != nil {
 		return 0, err
 	}

@@ -76,7 +76,7 @@ type Config struct {
 	SegmentBytes     int64
 	AcceptCutTail    bool
 	History          watch.Limits
-	JournalBytes     int64
+	JournalBytes     int64 // negative for that of the data directory
 	Limits           api.Limits
 
 	origins     map[string]string // where each option was set, by its name; for messages
@@ -97,6 +97,7 @@ func New() *Config {
 		RaiseLevelAfter:  replica.DefaultRaiseAfter,
 		AutoReplaceAfter: time.Minute,
 		SpaceMark:        256 << 20,
+		JournalBytes:     -1,
 		SegmentBytes:     storage.DefaultSegmentBytes,
 		History:          watch.Limits{MemoryBytes: budget.DefaultHistory, TotalBytes: 256 << 20},
 		Limits:           limits,
@@ -219,7 +220,7 @@ func (c *Config) diskOptions() []Option {
 		option("event-history-size", "size of the event history on disk; a watch can't start from older events",
 			size[int]{&c.History.TotalBytes, 16 << 20, 64 << 30}),
 		option("journal-size", "size of the journal on disk, which has the old values of nodes for coord history and coord undo; "+
-			"try 256MiB; 0 turns it off and deletes it", size[int64]{&c.JournalBytes, 0, 16 << 30}),
+			"0 turns it off and deletes it. Without this option, a data directory keeps its size, and a new one has 256MiB", size[int64]{&c.JournalBytes, 0, 16 << 30}),
 	}
 }
 

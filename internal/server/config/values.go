@@ -303,7 +303,7 @@ type size[T int | int64] struct {
 }
 
 func (v size[T]) String() string {
-	if *v.p == 0 && v.lo > 0 {
+	if int64(*v.p) < v.lo {
 		return "" // there is no default
 	}
 	return units.FormatSize(int64(*v.p))
