@@ -39,7 +39,7 @@ func TestConfigRunFiles(t *testing.T) {
 	}
 }
 
-// TestConfigRunFirstVersion: a template leaves out a node without a port, and --require also applies to the file of --fallback.
+// TestConfigRunFirstVersion: a template leaves out a node without a port, and the file of --fallback must have a configuration too.
 func TestConfigRunFirstVersion(t *testing.T) {
 	testenv.NeedProcesses(t)
 	t.Setenv("COORD_ENDPOINTS", startMember(t))
@@ -50,11 +50,11 @@ func TestConfigRunFirstVersion(t *testing.T) {
 	run := func(line string) result { return execute(t.Context(), "", strings.Fields(line)...) }
 	run(`set -p /services/web/a {"address":"10.0.0.1","status":"passing"}`)
 	run(`set -p /services/web/b {"address":"10.0.0.2","status":"passing","port":80}`)
-	r := run("config run shop --template tmpl:out --fallback saved -- true")
+	r := run("config run shop --require=false --template tmpl:out --fallback saved -- true")
 	if out, _ := os.ReadFile("out"); r.code != 0 || string(out) != "10.0.0.2:80;" {
 		t.Errorf("the file has %q; exit code %d, %s", out, r.code, r.err)
 	}
-	r = run("config run shop --require --fallback saved --endpoints unix:nobody.sock -- true")
+	r = run("config run shop --fallback saved --endpoints unix:nobody.sock -- true")
 	if r.code != command.ExitWrapper || !strings.Contains(r.err, "saved has no configuration") {
 		t.Errorf("exit code %d, %s", r.code, r.err)
 	}
@@ -88,7 +88,7 @@ func TestConfigRunKeepsWhatIsGood(t *testing.T) {
 	run("rm -R /services/web")
 	run("rm -R /config/shop")
 	for range 2 {
-		start(0, "good ", "the cluster has no configuration of shop", "--fallback=saved", "--require")
+		start(0, "good ", "the cluster has no configuration of shop", "--fallback=saved")
 	}
 	if left, _ := os.ReadDir("."); len(left) != 3 {
 		t.Errorf("the directory has %v", left)
@@ -122,7 +122,7 @@ func TestConfigRunLongValue(t *testing.T) {
 		t.Errorf("with the longest value: exit code %d, %s", r.code, r.err)
 	}
 	run("config set shop ca=" + strings.Repeat("x", longest+1))
-	for flags, want := range map[string]string{"--fallback saved": "starting from saved with version 1", "--env-file env": "CA of shop: only in files"} {
+	for flags, want := range map[string]string{"--fallback saved": "starting from saved with version 1", "--env-file env": "CA of shop is too long for a variable"} {
 		if r := run("config run shop " + flags + " -- true"); r.code != 0 || !strings.Contains(r.err, want) {
 			t.Errorf("%s: exit code %d, %s; want 0 and %q", flags, r.code, r.err, want)
 		}

@@ -16,10 +16,11 @@ func TestTemplateLists(t *testing.T) {
 	set := execute(t.Context(), "", "config", "set", "shop",
 		`numbers=[1000000,1.10,18446744073709551615,null]`, "commas=a, b", "none=",
 		`yaml=[{"port":80,"tls":{"on":false},"tags":null}]`, "java[0].port=80", "java[0].tls.on=false",
-		`whole=["a"]`, "whole[0]=b", "gap[0]=x", "gap[2]=y", "pages[404]=z")
+		"whole[0]=b", "gap[0]=x", "gap[2]=y", "pages[404]=z")
 	if set.code != 0 {
 		t.Fatalf("coord config set: %s", set.show())
 	}
+	succeed(t, "", "set", "-p", "/config/shop/whole", `["a"]`) // config set would delete whole[0]
 
 	const item = `{{if eq .port 80}}http{{end}}{{if .tls.on}}s{{end}}{{range index . "tags"}}?{{end}}{{end}}`
 	for text, want := range map[string]string{

@@ -172,8 +172,8 @@ func TestConfigRunEnvironment(t *testing.T) {
 	os.WriteFile(script, []byte("echo evil"), 0o600)
 	c.configured(`{"limit":"1","env":"production","bash.env":"` + script + `","ld.preload":"/nowhere.so","node.options":"-r x"}`)
 	for _, test := range []struct{ flags, want, says string }{
-		{"", "1 production ..", "BASH_ENV,LD_PRELOAD,NODE_OPTIONS of shop: left out"},
-		{"--allow-env NODE_OPTIONS", "1 production .-r x.", "BASH_ENV,LD_PRELOAD of shop: left out"},
+		{"", "1 production ..", "left out BASH_ENV,LD_PRELOAD,NODE_OPTIONS of shop"},
+		{"--allow-env NODE_OPTIONS", "1 production .-r x.", "left out BASH_ENV,LD_PRELOAD of shop"},
 		{"--prefix SHOP_", "  ..", ""},
 	} {
 		r := c.command(slices.Concat([]string{"config", "run", "shop"}, strings.Fields(test.flags),
@@ -231,7 +231,8 @@ func TestConfigRunExitCodes(t *testing.T) {
 	}{
 		{0, "shop -- true", ""},
 		{1, "shop -- false", ""},
-		{0, "shpo -- true", "there is no configuration of shpo: nobody has written one; did you mean shop?; true has no values from it"},
+		{125, "shpo -- true", "did you mean shop?"},
+		{0, "shpo --require=false -- true", "true starts without values"},
 		{125, "none --require -- true", "nobody has written one"},
 		{0, "shop --require -- true", ""},
 		{127, "shop -- no-such-program", "couldn't run no-such-program"},

@@ -59,7 +59,7 @@ func TestReaderGone(t *testing.T) {
 	c := startCluster(t, 1)
 	for _, args := range [][]string{
 		{"lock", "a", "-v"}, {"elect", "a", "-v"}, {"once", "a", "--every", "1h", "-v"}, {"group", "join", "a", "-v"},
-		{"config", "run", "a", "-v"}, {"service", "register", "web", "--port", "80", "-v"},
+		{"config", "run", "a", "--require=false", "-v"}, {"service", "register", "web", "--port", "80", "-v"},
 	} {
 		cmd := exec.Command(binary, append(args, "--", "sh", "-c", `sh -c 'kill -PIPE $$; exit 1'; [ $? = 141 ] && exit 7`)...)
 		cmd.Env = append(os.Environ(), "COORD_ENDPOINTS=http://"+c.members[0].http)

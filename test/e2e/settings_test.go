@@ -52,7 +52,7 @@ var programRunners = map[string]string{
 	"groups join":       "groups join $NAME --",
 	"queues pop":        "queues pop $NAME --",
 	"services register": "services register $NAME --address 127.0.0.1 --port 80 --",
-	"config run":        "config run $NAME --",
+	"config run":        "config run $NAME --require=false --",
 	"watch":             "watch /queues/$NAME -R --since 1 --once --exec",
 	"lock in a lock":    "lock $NAME -- coord lock $NAME-inner --",
 }
@@ -267,7 +267,7 @@ func TestSettings(t *testing.T) {
 		})
 	}
 	t.Run("check of config run", func(t *testing.T) {
-		co.expectTeam(t, `export OUT=$XDG_CONFIG_HOME/out`, `config run $NAME --check 'cd /; coord whoami -o json >$OUT' -- cat $OUT`)
+		co.expectTeam(t, `export OUT=$XDG_CONFIG_HOME/out`, `config run $NAME --require=false --check 'cd /; coord whoami -o json >$OUT' -- cat $OUT`)
 	})
 
 	t.Run("nested command", func(t *testing.T) { co.expectClient(t, `sh -c 'coord whoami -o json ${1:+-e $1}' sh`) })

@@ -41,7 +41,7 @@ var programRows = []terminalRow{
 	{name: "barrier", command: "coord barrier NAME --count 1" + patientFlags + " -- ./job"},
 	{name: "join", command: "coord groups join NAME" + patientFlags + " -- ./job"},
 	{name: "register", command: "coord services register NAME --port 80" + patientFlags + " -- ./job"},
-	{name: "config", command: "coord config run NAME --grace 2m -- ./job"},
+	{name: "config", before: "config set NAME a=1", command: "coord config run NAME --grace 2m -- ./job"},
 	{name: "pop", before: "queues push NAME x", command: "coord queues pop NAME" + patientFlags + " -- ./job", ownInput: true},
 	{
 		name: "worker", before: "queues push NAME x", command: "coord queues pop NAME --keep" + patientFlags + " -- ./job",

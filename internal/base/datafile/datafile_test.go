@@ -112,6 +112,18 @@ func TestValues(t *testing.T) {
 }
 
 // All encodings that can be recognized give the same values. Others are rejected, with the line.
+func TestOtherFormatsAreRefused(t *testing.T) {
+	for _, name := range []string{"users.properties", "env.properties", "coord.TOML", "coord.toml.bak"} {
+		_, ofValues := Values(name, []byte("a: b #1\n"))
+		_, ofDocument := Document(name, []byte("a: b #1\n"))
+		for _, err := range []error{ofValues, ofDocument} {
+			if err == nil || !strings.Contains(err.Error(), "ends in .yaml") {
+				t.Errorf("%s: got %v, want an error that asks for YAML", name, err)
+			}
+		}
+	}
+}
+
 func TestEncodings(t *testing.T) {
 	wide := func(text string, order ...int) (b []byte) {
 		for _, u := range utf16.Encode([]rune(text)) {

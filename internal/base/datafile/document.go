@@ -21,7 +21,7 @@ import (
 // the file. The name determines the format; if it doesn't, the text does.
 func Document(name string, raw []byte) (*yaml.Node, error) {
 	text, err := userfile.Text(raw)
-	if err != nil {
+	if err = cmp.Or(checkName(name), err); err != nil {
 		return nil, err
 	}
 	return document(name, text)

@@ -11,29 +11,17 @@ import (
 // ${A:-default} with its relatives. A variable that the file lacks is an error, and never comes from the environment,
 // because that would store the caller's secrets by accident. All references together may add limit bytes.
 //
-// The notes name the lines that other tools read differently.
-func Env(text string, limit int) (values map[string]string, notes []string, err error) {
+// Of two lines with one name, the last one counts, as in all tools that read these files.
+func Env(text string, limit int) (map[string]string, error) {
 	x := &expansion{limit: limit}
-	repeated := func(line int, name string, first int) error {
-		notes = append(notes, fmt.Sprintf("line %d: %s is also in line %d; the later value counts, as in Docker Compose", line, name, first))
-		return nil
-	}
-
-	values, err = parseEnv(text, func(value string, line int, earlier map[string]string) (string, error) {
-		refers := reference.MatchString(value)
-		switch doubled := strings.Contains(value, "$$"); {
-		case doubled && refers:
-			notes = append(notes, fmt.Sprintf("line %d: $$ is read as one $, as in Docker Compose; to keep both, put the value in single quotes", line))
-		case doubled: // files that were loaded before must keep their values
-			notes = append(notes, fmt.Sprintf("line %d: $$ stays as it is, but Docker Compose reads one $; put the intended value in single quotes", line))
-		}
-		if !refers {
-			return value, nil
+	expand := func(value string, _ int, earlier map[string]string) (string, error) {
+		if strings.Contains(value, "$$") {
+			return "", errors.New("some tools read $$ as one $, and others as two; put the intended value in single quotes")
 		}
 		x.rest, x.earlier = value, earlier
 		return x.text(0, true)
-	}, repeated)
-	return values, notes, err
+	}
+	return parseEnv(text, expand, func(int, string, int) error { return nil })
 }
 
 // expansion replaces the references in the values of one file.
@@ -100,7 +88,6 @@ func (x *expansion) dollar(depth int, used bool) (string, error) {
 	case strings.HasPrefix(x.rest, "("):
 		return "", errors.New("the command in $( isn't run; " + literally)
 	}
-	x.rest = strings.TrimPrefix(x.rest, "$")
 	return "$", nil
 }
 

@@ -1,6 +1,7 @@
 package datafile
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -18,7 +19,7 @@ import (
 // [Sections] and [Env] accept these.
 func Values(name string, raw []byte) (map[string]string, error) {
 	text, err := userfile.Text(raw)
-	if err != nil {
+	if err = cmp.Or(checkName(name), err); err != nil {
 		return nil, err
 	}
 	if IsEnv(name, text) {

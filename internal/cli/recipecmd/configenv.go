@@ -3,6 +3,8 @@ package recipecmd
 import (
 	"errors"
 	"fmt"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -25,12 +27,12 @@ func (s *configRunner) addVariables(out *outcome, values map[string]string) erro
 	for i := range list {
 		v := &list[i]
 		if capitals := strings.ToUpper(v.Key); v.Name == v.Key && values[capitals] != v.Value {
-			s.tellOnce("%s and %s of %s have different values, and each keeps its name", v.Key, capitals, s.app)
+			s.tellOnce("the keys %s and %s of %s have different values; the program gets each under its own name", v.Key, capitals, s.app)
 		}
 
 		own := appconfig.Variable{Name: s.prefix + v.Key, Key: v.Key, Value: v.Value}
 		own.Allowed = slices.Contains(s.allowed, own.Name) || slices.Contains(s.allowed, s.prefix+v.Name)
-		if v.IsRenamed() && !own.LeftOut() && len(own.Name+"="+own.Value) < maxVariable {
+		if v.IsRenamed() && own.Comment() == "" && len(own.Name+"="+own.Value) < maxVariable {
 			ownNames = append(ownNames, own)
 		}
 		v.Name = s.prefix + v.Name
@@ -39,13 +41,16 @@ func (s *configRunner) addVariables(out *outcome, values map[string]string) erro
 
 	var unsafe []string
 	for _, v := range slices.Concat(list, ownNames) {
+		if v.OwnPlaceholder() != "" && !useDefault(&v) {
+			continue
+		}
 		switch assignment := v.Name + "=" + v.Value; {
 		case v.LeftOut():
 			unsafe = append(unsafe, v.Name)
 		case len(assignment) < maxVariable:
 			out.env = append(out.env, assignment)
 		case s.envFile != "" || len(s.made) > 0:
-			s.tellOnce("%s of %s: only in files, because it is too long for a variable", v.Name, s.app)
+			s.tellOnce("%s of %s is too long for a variable, so the program gets it only in files", v.Name, s.app)
 		default:
 			return fmt.Errorf("the value of %q has %d bytes, and a variable must be shorter than %d KiB; pass it with --template",
 				v.Key, len(v.Value), maxVariable>>10)
@@ -53,11 +58,28 @@ func (s *configRunner) addVariables(out *outcome, values map[string]string) erro
 	}
 
 	if len(unsafe) > 0 {
-		s.tellOnce("%s of %s: left out, because it changes what programs run; --allow-env %[1]s passes it on, --prefix renames it",
+		s.tellOnce("left out %s of %s, because such variables change what programs run; add --allow-env %[1]s, or rename them with --prefix",
 			strings.Join(unsafe, ","), s.app)
 	}
 	if s.envFile != "" {
 		out.files[s.envFile] = appconfig.Assignments(list)
 	}
 	return nil
+}
+
+// onlyPlaceholder matches a value such as ${PORT:80}, and captures the default. It doesn't match
+// ${PORT:-1}, whose default is -1 for Spring and 1 for a shell.
+var onlyPlaceholder = regexp.MustCompile(`^\$\{[\w.-]+:([^-+=?{}][^{}]*)?\}$`)
+
+// useDefault replaces a placeholder for v itself by its default, if there is one and the environment
+// lacks the variable. It reports whether it has.
+func useDefault(v *appconfig.Variable) bool {
+	_, isSet := os.LookupEnv(v.Name)
+	_, isSetAsWritten := os.LookupEnv(v.OwnPlaceholder())
+	m := onlyPlaceholder.FindStringSubmatch(v.Value)
+	if isSet || isSetAsWritten || m == nil {
+		return false
+	}
+	v.Value = m[1]
+	return true
 }

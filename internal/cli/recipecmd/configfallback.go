@@ -52,14 +52,15 @@ func (s *configRunner) fallBack(ctx context.Context, why *command.Error) error {
 		why.Why += fmt.Sprintf("\nthere is no fallback: %v", err)
 		return why
 	}
-	s.a.Note("starting from %s with version %d, saved at %s: %v: %s", s.fallback, saved.Number, command.Stamp(saved.Time), why.Err, why.Why)
+	s.a.Note("%v: %s", why.Err, why.Why)
+	s.a.Note("starting from %s with version %d, saved at %s", s.fallback, saved.Number, command.Stamp(saved.Time))
 	return nil
 }
 
 // useSaved makes a saved configuration the version in use.
 func (s *configRunner) useSaved(ctx context.Context, saved appconfig.Saved) (err error) {
 	if s.require && saved.Empty() {
-		return fmt.Errorf("%s has no configuration, which --require forbids", s.fallback)
+		return fmt.Errorf("%s has no configuration; to start without values, add --require=false", s.fallback)
 	}
 	var services map[string][]discovery.Instance
 	if saved.Services != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cli/valuefile"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
@@ -21,6 +22,8 @@ type valuesFile struct {
 	valuefile.Options
 	name    string
 	replace bool
+
+	envText string // the text of the file, once it has been read as .env
 }
 
 func (f *valuesFile) addTo(c *cobra.Command) {
@@ -44,7 +47,7 @@ func (f *valuesFile) read(a *command.Invocation) (map[string]string, error) {
 	if name == "-" {
 		name = "standard input"
 	}
-	values, notes, err := valuefile.Read(f.name, raw, f.Options)
+	values, err := valuefile.Read(f.name, raw, f.Options)
 	if _, hasTop := values["."]; hasTop {
 		err = &valuefile.ChoiceError{Why: "it looks like the output of coord export", Option: "format", Value: "export"}
 	}
@@ -62,10 +65,10 @@ func (f *valuesFile) read(a *command.Invocation) (map[string]string, error) {
 		}
 		return nil, e
 	}
-	for _, note := range notes {
-		a.Warn("%s: %s", name, note)
+	if valuefile.IsEnv(f.name, raw, f.Options) {
+		f.envText, err = userfile.Text(raw)
 	}
-	return values, nil
+	return values, err
 }
 
 // advise returns the next step. With --replace it is no ready command, because the choice is a

@@ -111,7 +111,7 @@ func printGrants(a *command.Invocation, w command.WriteOptions, got command.Scri
 	if list := command.FormatGrants(all); len(list) <= 4*maxSessionLocks {
 		a.Out.Line("export COORD_GRANTS=%s", command.ShellQuote(list))
 	} else {
-		a.Note("COORD_GRANTS is full, so lock %q fences coord txn only with --fence", got.Name)
+		a.Note("COORD_GRANTS has no room for lock %q; to fence coord txn with this lock, add --fence", got.Name)
 	}
 }
 

@@ -38,30 +38,33 @@ type ChoiceError struct {
 
 func (e *ChoiceError) Error() string { return e.Why }
 
-// Read returns the values of a file by key, and notes for the user.
-func Read(name string, raw []byte, o Options) (values map[string]string, notes []string, err error) {
-	named := namedFormat(name)
-	sections, notes, err := parse(name, raw, cmp.Or(o.Format, named))
+// Read returns the values of a file by key.
+func Read(name string, raw []byte, o Options) (values map[string]string, err error) {
+	format := cmp.Or(o.Format, datafile.OtherFormat(name))
+	sections, err := parse(name, raw, format)
 	if err == nil {
 		values, err = choose(sections, o.Documents)
 	}
-	if o.Format != "" || o.Documents != nil {
-		return values, notes, err
+	switch {
+	case format != "":
+		return values, err
+	case err != nil:
+		return nil, withLikelyFormat(err, name, raw)
 	}
-	if named == "" {
-		return values, append(notes, doubts(name, raw, values)...), withLikelyFormat(err, name, raw)
-	}
-	// Up to release 0.6, such a name didn't select a format, and a file that loaded then must keep its values.
-	if old, errOld := datafile.Values(name, raw); errOld == nil && (err != nil || !maps.Equal(old, values)) {
-		return old, []string{"it is read as YAML or .env, as in earlier releases; --format " + named + " reads it differently"}, nil
-	}
-	return values, notes, err
+	return values, checkGuess(name, raw, values)
 }
 
-// doubts returns notes about a file that has loaded, but was probably meant as something else.
-func doubts(name string, raw []byte, values map[string]string) []string {
+// IsEnv reports whether Read takes a file for .env, whose names are those of variables.
+func IsEnv(name string, raw []byte, o Options) bool {
+	text, _ := userfile.Text(raw) // Read reports the error
+	format := cmp.Or(o.Format, datafile.OtherFormat(name))
+	return format == "env" || (format == "" && datafile.IsEnv(name, text))
+}
+
+// checkGuess refuses a file that has loaded, but was probably meant as something else.
+func checkGuess(name string, raw []byte, values map[string]string) error {
 	if values["kvs"] != "" && values["header.revision"] != "" {
-		return []string{"it looks like the output of etcdctl; coord import makes a node of each of its keys"}
+		return errors.New("it looks like the output of etcdctl; load it with coord import, or add --format json to store it as it is")
 	}
 	text, _ := userfile.Text(raw)
 	dotted := slices.ContainsFunc(slices.Collect(maps.Keys(values)), func(key string) bool { return strings.Contains(key, ".") })
@@ -69,60 +72,58 @@ func doubts(name string, raw []byte, values map[string]string) []string {
 		return nil
 	}
 	if sections, err := propertySections(text); err == nil && !maps.Equal(sections[0].Values, values) {
-		return []string{"it is read as .env; --format properties would keep its quotes, and what follows a #"}
+		return &ChoiceError{Option: "format", Why: "its name doesn't tell its format, and its values depend on it: " +
+			"--format properties keeps quotes and what follows a #, and --format env removes them"}
 	}
 	return nil
 }
 
-// namedFormat returns the format for names such as shop.toml and shop.properties.example, or "" if package datafile decides.
-func namedFormat(name string) string {
-	parts := strings.Split(strings.ToLower(filepath.Base(name)), ".")
-	for _, part := range slices.Backward(parts[1:]) {
-		switch part {
-		case "toml", "properties":
-			return part
-		case "yaml", "yml", "json", "jsonc", "json5", "env":
-			return ""
-		}
-	}
-	return ""
-}
-
-func parse(name string, raw []byte, format string) (sections []datafile.Section, notes []string, err error) {
+func parse(name string, raw []byte, format string) ([]datafile.Section, error) {
 	if format == "properties" {
 		raw = fromLatin1(raw)
 	}
 	text, err := userfile.Text(raw)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	var only datafile.Section
 	switch {
 	case format == "properties":
-		sections, err = propertySections(text)
-		return sections, nil, err
+		return propertySections(text)
 	case format == "export":
-		only.Values, err = exportValues(name, raw)
+		only.Values, err = exportValues(raw)
 	case format == "toml":
 		only.Values, err = tomlValues(text)
-	case format == "env", format == "" && datafile.IsEnv(name, text):
-		only.Values, notes, err = datafile.Env(text, appconfig.MaxBytes)
-		if errors.Is(err, datafile.ErrEmpty) {
-			err = errNoValues
-		}
+	case IsEnv(name, raw, Options{Format: format}):
+		only.Values, err = envValues(text, raw)
+	case format != "":
+		return datafile.Sections("."+format, text)
 	default:
-		if format != "" {
-			name = "." + format
-		}
-		sections, err = datafile.Sections(name, text)
-		return sections, nil, err
+		return datafile.Sections(name, text)
 	}
-	return []datafile.Section{only}, notes, err
+	return []datafile.Section{only}, err
+}
+
+// quotedAssignment matches what coord config get -o env writes for a key. Its line ends without a
+// carriage return, so one between the quotes is part of the value.
+var quotedAssignment = regexp.MustCompile(`(?m)^(\w+)=(?:'[^']*'(?:\\''[^']*')*|"[^"]*")\n`)
+
+func envValues(text string, raw []byte) (map[string]string, error) {
+	for _, m := range quotedAssignment.FindAllSubmatch(raw, -1) {
+		if slices.Contains(m[0], '\r') {
+			return nil, fmt.Errorf(`the value of %s has a carriage return, which would be lost; remove it, write it as \r in double quotes, or use YAML`, m[1])
+		}
+	}
+	values, err := datafile.Env(text, appconfig.MaxBytes)
+	if errors.Is(err, datafile.ErrEmpty) {
+		err = errNoValues
+	}
+	return values, err
 }
 
 // exportValues reads a file of coord export.
-func exportValues(name string, raw []byte) (map[string]string, error) {
-	file, err := treefile.Parse(name, raw)
+func exportValues(raw []byte) (map[string]string, error) {
+	file, err := treefile.Parse("", raw)
 	if errors.Is(err, datafile.ErrEmpty) {
 		return nil, errors.New("it is empty, so the export has probably failed")
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/coord-kv/coord/internal/base/datafile"
 )
 
-// show returns the values of a file with its notes, or its error with the proposal.
+// show returns the values of a file, or its error with the proposal.
 func show(name, text string, o Options) string {
-	values, notes, err := Read(name, []byte(text), o)
+	values, err := Read(name, []byte(text), o)
 	if choice, ok := errors.AsType[*ChoiceError](err); ok {
 		return fmt.Sprintf("ERROR %v; --%s %s", err, choice.Option, choice.Value)
 	}
@@ -25,7 +25,7 @@ func show(name, text string, o Options) string {
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		words = append(words, fmt.Sprintf("%s=%q", key, values[key]))
 	}
-	return strings.Join(append(words, notes...), " ")
+	return strings.Join(words, " ")
 }
 
 // check compares the results for files with one name.
@@ -57,13 +57,17 @@ func TestProperties(t *testing.T) {
 	})
 }
 
-func TestDoubts(t *testing.T) {
+func TestDoubtfulFormat(t *testing.T) {
+	const etcd = `{"header":{"revision":1},"kvs":[1]}`
 	check(t, "-", Options{}, map[string]string{
-		"a.b=x # y\n":                         `a.b="x" it is read as .env; --format properties would keep its quotes, and what follows a #`,
-		"a.b=x\n":                             `a.b="x"`,
-		"A=x # y\n":                           `A="x"`,
-		`{"header":{"revision":1},"kvs":[1]}`: `header.revision="1" kvs="[1]" it looks like the output of etcdctl; coord import makes a node of each of its keys`,
+		"a.b=x # y\n": "ERROR its name doesn't tell its format, and its values depend on it: " +
+			"--format properties keeps quotes and what follows a #, and --format env removes them; --format ",
+		"a.b=x\n":   `a.b="x"`,
+		"A=x # y\n": `A="x"`,
+		etcd:        "ERROR it looks like the output of etcdctl; load it with coord import, or add --format json to store it as it is",
 	})
+	check(t, "-", Options{Format: "env"}, map[string]string{"a.b=x # y\n": `a.b="x"`})
+	check(t, "-", Options{Format: "json"}, map[string]string{etcd: `header.revision="1" kvs="[1]"`})
 	check(t, "a.env", Options{}, map[string]string{"": "ERROR " + errNoValues.Error()})
 }
 
@@ -110,8 +114,6 @@ func TestVariables(t *testing.T) {
 		"A=\nB=${A:-x},${A-x},${A:+x},${A+x},${A?}":           `A="" B="x,,,x,"`,
 		"A=${SECRET:-x},${SECRET-y},${SECRET:+z},${SECRET+z}": `A="x,y,,"`,
 		"A=1\nB=${C:-${D:-$A}{}}}\nE=${A:-$SECRET}":           `A="1" B="1{}}" E="1"`,
-		"A=$${B}$$":                        `A="${B}$" line 1: $$ is read as one $, as in Docker Compose; to keep both, put the value in single quotes`,
-		"A=1$$":                            `A="1$$" line 1: $$ stays as it is, but Docker Compose reads one $; put the intended value in single quotes`,
 		"A=${SECRET}":                      "ERROR line 1: A: ${SECRET}" + unset,
 		"A=pa$word":                        "ERROR line 1: A: a variable of the form $NAME" + unset,
 		"A=${B}\nB=1":                      "ERROR line 1: A: ${B}" + unset,
@@ -162,15 +164,36 @@ func TestChoiceOfFormat(t *testing.T) {
 	check(t, "a.toml.json", Options{}, map[string]string{`{"a": null}`: `a=""`})
 }
 
-// Release 0.6 read these names as YAML or .env.
-func TestLoadedFilesKeepTheirValues(t *testing.T) {
-	const note = " it is read as YAML or .env, as in earlier releases; --format properties reads it differently"
-	check(t, "a.properties", Options{}, map[string]string{"a: x\n": `a="x"`, "a: 'x'\n": `a="x"` + note, "a: 'x'\nb:\n": `a="'x'" b=""`})
-	check(t, "env.properties", Options{}, map[string]string{"a='x'\n": `a="x"` + note})
-	check(t, "a.properties", Options{Format: "properties"}, map[string]string{"a: 'x'\n": `a="'x'"`})
+func TestNameDecidesFormat(t *testing.T) {
+	for _, name := range []string{"a.properties", "A.PROPERTIES", "env.properties", "my app.properties.txt", "a.properties~", "a.properties "} {
+		check(t, name, Options{}, map[string]string{"a: x #1\n": `a="x #1"`, "a='x'\n": `a="'x'"`})
+	}
+	check(t, "env.Toml", Options{}, map[string]string{"a=0x10\n": `a="16"`})
+	if got := show("a.toml", "a: 1\n", Options{}); !strings.HasPrefix(got, "ERROR line 1: it is not TOML") {
+		t.Errorf("YAML in a.toml: got %s, want an error", got)
+	}
+	check(t, "a.toml", Options{Format: "yaml"}, map[string]string{"a: 1\n": `a="1"`})
+	check(t, "a.toml", Options{Format: "export"}, map[string]string{"a/b: 1\n": `a.b="1"`})
 }
 
-// FuzzRead: values are text, and what datafile.Values accepts keeps its values.
+func TestEnvKeepsValuesOrRefuses(t *testing.T) {
+	const doubled = "ERROR line 1: A: some tools read $$ as one $, and others as two; put the intended value in single quotes"
+	const lost = `ERROR the value of A has a carriage return, which would be lost; remove it, write it as \r in double quotes, or use YAML`
+	check(t, ".env", Options{}, map[string]string{
+		"A=pa$$word":          doubled,
+		`A="pa$$word"`:        doubled,
+		"A=1$$":               doubled,
+		"A='pa$$word'":        `A="pa$$word"`,
+		`A="pa\$\$word"`:      `A="pa$$word"`,
+		"A=1$ # 2$$":          `A="1$"`,
+		"A=1\nA=2":            `A="2"`,
+		"A='1\r\n2'\n":        lost,
+		"A='$'\\''\r'\n":      lost,
+		"A='1\r\n2'\r\nB=3\n": `A="1\n2" B="3"`,
+	})
+}
+
+// FuzzRead: values are text, and agree with those of datafile.Values.
 func FuzzRead(f *testing.F) {
 	for _, s := range []string{"a: 1\n---\nb:", "A=1\nB=\"${A:-$C}\\$\"", "a\\\n b=\\ud83d\\ude00\n#---\nc", "[[a]]\nb = [1.0, 2026-01-02]", "a: 'x'"} {
 		for _, name := range []string{"a.yaml", "a.env", "a.properties", "a.toml", "a.conf", "-"} {
@@ -178,8 +201,8 @@ func FuzzRead(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, name string, raw []byte) {
-		values, _, err := Read(name, raw, Options{})
-		if old, errOld := datafile.Values(name, raw); errOld == nil && (err != nil || !maps.Equal(old, values)) {
+		values, err := Read(name, raw, Options{})
+		if old, errOld := datafile.Values(name, raw); errOld == nil && err == nil && !maps.Equal(old, values) {
 			t.Fatalf("got %q, %v; want %q", values, err, old)
 		}
 		for key, value := range values {

@@ -45,6 +45,22 @@ func (v *Variable) LeftOut() bool {
 		slices.ContainsFunc(unsafePrefixes, func(p string) bool { return strings.HasPrefix(name, p) })
 }
 
+// placeholder matches the start of ${NAME}, or of one with a default, and captures the name.
+var placeholder = regexp.MustCompile(`\$\{([\w.-]+)[:}]`)
+
+// OwnPlaceholder returns the name in a placeholder of the value that stands for the variable itself,
+// as ${PORT:80} does for the key port, or "". Such a value asks for the variable of the program's
+// own environment, so it must not replace that variable. Spring and Windows ignore the case of a
+// name, and Spring also looks for ${db.url} in DB_URL.
+func (v *Variable) OwnPlaceholder() string {
+	for _, m := range placeholder.FindAllStringSubmatch(v.Value, -1) {
+		if strings.EqualFold(m[1], v.Name) || variableName(m[1]) == v.Name {
+			return m[1]
+		}
+	}
+	return ""
+}
+
 // Variables converts values to environment variables, sorted by key. Names are in upper case. Characters that a name
 // can't have become underscores, and a name that would begin with a digit gets an underscore. If two keys have the same
 // name, or a value can't be in an environment, the error is invalid_config. But of a pair such as
@@ -98,14 +114,24 @@ func variableName(key string) string {
 func Assignments(list []Variable) []byte {
 	var b []byte
 	for _, v := range list {
-		if v.LeftOut() {
-			b = append(append(b, "# "...), v.Name...)
-			b = append(b, " is left out, because it changes what programs run\n"...)
+		if comment := v.Comment(); comment != "" {
+			b = append(b, comment+"\n"...)
 			continue
 		}
 		b = append(b, v.Name+"="+quote(v.Value)+"\n"...)
 	}
 	return b
+}
+
+// Comment returns the line that Assignments writes in place of the variable, or "".
+func (v *Variable) Comment() string {
+	switch {
+	case v.LeftOut():
+		return "# " + v.Name + " is left out, because it changes what programs run"
+	case v.OwnPlaceholder() != "":
+		return "# " + v.Name + " is left out, because its value refers to the variable itself"
+	}
+	return ""
 }
 
 // quote quotes a value for a shell. Docker Compose and Node can't read the shell's escape for an
