@@ -45,11 +45,21 @@ func (o *committing) setFitted(ctx context.Context, a *command.Invocation, app s
 			}
 		}
 		attempt.ifUnchanged = attempt.stored != nil && (!maps.Equal(change, e.values) || e.hasItems())
+		attempt.inEffect = len(stored) > 0 && isInEffect(change, stored, e.replace)
 		err = attempt.set(ctx, a, app, change, !e.replace)
 		if !attempt.overtaken || !mayRepeat || n == maxAttempts {
 			return err
 		}
 	}
+}
+
+func isInEffect(change map[string]*string, stored map[string]string, replace bool) bool {
+	for key, value := range change {
+		if old, ok := stored[key]; !ok || value == nil || *value != old {
+			return false
+		}
+	}
+	return !replace || len(change) == len(stored)
 }
 
 // hasItems reports whether a file has keys such as hosts[0].
