@@ -32,6 +32,9 @@ func tomlValues(text string) (map[string]string, error) {
 		if at, ok := errors.AsType[*toml.DecodeError](err); ok {
 			e.Line, _ = at.Position()
 		}
+		if strings.Contains(e.What, "U+00C2") && strings.Contains(text, "\u00a0") { // the library names only the first byte
+			e.What = "there is a no-break space outside of quotes; replace it with a normal space"
+		}
 		return nil, e
 	}
 	if len(root) == 0 {

@@ -78,6 +78,7 @@ func TestTOML(t *testing.T) {
 		"a = 2026-01-02\nb = 03:04:05\nc = 2026-01-02 03:04:05.5+01:00\n":          `a="2026-01-02" b="03:04:05" c="2026-01-02T03:04:05.5+01:00"`,
 		"a = []\n[[b]]\nx = '<'\n[[b]]\ny = {z = 9223372036854775807}\n":           `a="[]" b="[{\"x\":\"<\"},{\"y\":{\"z\":9223372036854775807}}]"`,
 		"\ufeffa = \"\"\"\r\n1\r\n2\"\"\"\r\n":                                     `a="1\n2"`,
+		"a =\u00a01\n":                                                             "ERROR line 1: there is a no-break space outside of quotes; replace it with a normal space",
 		"a = 1\na = 2\n":                                                           `ERROR line 2: it is not TOML: key a is already defined`,
 		"a.b = 1\n'a.b' = 2\n":                                                     `ERROR two keys become "a.b", because the keys of tables are joined by dots`,
 		"# a = 1\n":                                                                "ERROR " + errNoValues.Error(),
