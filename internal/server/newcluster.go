@@ -9,6 +9,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/backup"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/server/config"
+	"github.com/coord-kv/coord/op"
 )
 
 // ErrOpenCluster is part of the error of a member whose options would create a cluster that serves
@@ -16,7 +17,7 @@ import (
 var ErrOpenCluster = errors.New("a new cluster would be open to every caller")
 
 // CheckNewCluster returns an error if a member without data would create a cluster by accident:
-// an empty one in the place of a lost one, or an open one on the network.
+// an empty one in the place of a lost one, one with too many voters, or an open one on the network.
 func CheckNewCluster(o *config.Config) error {
 	// Backups come first: the advice for an open cluster would mislead after the loss of a volume.
 	switch name, err := backup.NewestOf(o.BackupDir, o.Name); {
@@ -25,6 +26,9 @@ func CheckNewCluster(o *config.Config) error {
 	case name != "":
 		return fmt.Errorf("it has backups of an earlier one, such as %s; mount its data volume, or restore a backup; "+
 			"for an empty cluster, move its backups out of backup-dir", name)
+	}
+	if n := len(o.Cluster); n > op.MaxVoters {
+		return fmt.Errorf("all %d members of its list would be voters, but %d is the limit; list only the voters at first, and add learners later", n, op.MaxVoters)
 	}
 	if addr := o.NetworkAddress(); addr != "" && o.AdminTokenFile == "" && !o.Insecure {
 		return fmt.Errorf("%w that reaches %s; set admin-token-file (COORD_ADMIN_TOKEN_FILE) to a file with a token, "+

@@ -65,6 +65,16 @@ func TestNoClusterByAccident(t *testing.T) {
 	}
 }
 
+func TestNoClusterWithTooManyVoters(t *testing.T) {
+	for n, creates := range map[int]bool{7: true, 8: false} {
+		o := config.New()
+		o.Cluster = make([]peer.Member, n)
+		if err := CheckNewCluster(o); (err == nil) != creates {
+			t.Errorf("with %d members, CheckNewCluster returns %v; want a cluster: %t", n, err, creates)
+		}
+	}
+}
+
 func TestSingleMemberNeedsItsToken(t *testing.T) {
 	t.Chdir(t.TempDir())
 	writeFiles(t, map[string][]byte{"token": []byte(spec.NewToken()), "password": []byte("secret")})

@@ -14,7 +14,6 @@ import (
 	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/storage"
-	"github.com/coord-kv/coord/op"
 )
 
 // EnvName returns the environment variable of a flag: COORD_ and its name in upper case.
@@ -220,10 +219,6 @@ func (c *Config) Warnings(minSession time.Duration) (all []string) {
 	c.warnOfMemory(warn, memory.Available())
 	if least := 8 * c.ElectionTimeout; least > minSession {
 		warn("sessions with a timeout below %s (eight election timeouts) may expire during an election", units.FormatDuration(least))
-	}
-	if n := len(c.Cluster); n > op.MaxVoters && c.CreateCluster && !storage.HasLog(c.DataDir) {
-		warn("if these %d members create a cluster, all become voters, but %d is the limit: list only the voters at first, "+
-			"and add learners later", n, op.MaxVoters)
 	}
 	return all
 }

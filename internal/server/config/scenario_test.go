@@ -199,11 +199,11 @@ func TestWarnings(t *testing.T) {
 	c.Listen = ":7070"
 	c.PeerListen = "10.0.0.1:7071"
 	c.ElectionTimeout = 2 * second
-	if err := (members{&c.Cluster}).Set("a=h:1,b=h:2,c=h:3,d=h:4,e=h:5,f=h:6,g=h:7,h=h:8"); err != nil {
+	if err := (members{&c.Cluster}).Set("a=h:1,b=h:2,c=h:3"); err != nil {
 		t.Fatal(err)
 	}
 	got := strings.Join(c.Warnings(4*second), "\n")
-	for _, want := range []string{"clients connect to :7070", "members connect to 10.0.0.1:7071", "below 16s", "7 is the limit"} {
+	for _, want := range []string{"clients connect to :7070", "members connect to 10.0.0.1:7071", "below 16s"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("there is no %q in\n%s", want, got)
 		}
