@@ -160,13 +160,17 @@ func (i *inspection) checkSessions() {
 		highest = max(highest, id)
 		r.Sessions++
 	}
-	longest = max(longest, i.sessionMax)
 	ours, err := time.ParseDuration(i.Successor["zk-session-max"])
 	if err != nil {
 		ours = defaultSessionMax
 	}
+	kind := Differs
+	if i.Successor != nil && longest > ours { // these clients would expire in pauses that they now survive
+		kind = CannotServe
+	}
+	longest = max(longest, i.sessionMax)
 	if longest > ours || (i.sessionMax > 0 && longest < ours) {
-		r.addf(Differs, "ZooKeeper grants session timeouts up to %s, and coord up to %s: set zk-session-max to %[1]s", longest, ours)
+		r.addf(kind, "ZooKeeper grants session timeouts up to %s, and coord up to %s: set zk-session-max to %[1]s", longest, ours)
 	}
 	if r.Sessions > 0 && r.ShortestTimeout < limits.SessionMin {
 		r.addf(Differs, "session timeouts below %s become that long", limits.SessionMin)

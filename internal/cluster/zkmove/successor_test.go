@@ -34,6 +34,7 @@ func TestMisfits(t *testing.T) {
 		{"enforce.auth.enabled=true\nenforce.auth.schemes=sasl,x509", Successor{"zk-require-auth": "false"}, "set zk-require-auth"},
 		{"enforce.auth.enabled=true\nenforce.auth.schemes=digest", nil, ""},
 		{"", Successor{"admin-token-file": "admin.token"}, "admin-token-file would close"},
+		{"", Successor{"zk-session-max": "19m"}, "set zk-session-max to 20m0s"},
 		{sasl, nil, "turns on SASL"},
 		{sasl + "\nkerberos.removeHostFromPrincipal=true", Successor{"zk-sasl-users": "users"}, ""},
 		{"kerberos.removeRealmFromPrincipal=true", Successor{"zk-keytab": "k"}, "zk-kerberos-remove-realm"},
@@ -42,7 +43,7 @@ func TestMisfits(t *testing.T) {
 	} {
 		s := configuredSample(t, c.config)
 		must(0, os.WriteFile(filepath.Join(filepath.Dir(s.Snapshots), "myid"), []byte("2"), 0o600))
-		options := Successor{"zk-listen": ":2181", "zk-kerberos-rules": "DEFAULT"}
+		options := Successor{"zk-listen": ":2181", "zk-kerberos-rules": "DEFAULT", "zk-session-max": "20m"}
 		maps.Copy(options, c.options)
 		_, r, err := Import(t.Context(), s.Dirs, Options{Running: true, Successor: options})
 		if got := findings(r, CannotServe); (err == nil) != (c.want == "") || !strings.Contains(got, c.want) {
