@@ -27,6 +27,7 @@ type pair struct {
 	Key, Value           string
 	Lease                json.Number // etcd
 	Flags                json.Number // Consul
+	Session              string      // Consul's HTTP API; consul kv export leaves it out
 	Namespace, Partition string      // Consul Enterprise
 }
 
@@ -63,6 +64,10 @@ func (x *foreign) file(size int) (*File, error) {
 	for i := range x.pairs {
 		p := &x.pairs[i]
 		e, err := x.entry(p)
+		if p.isEphemeral() {
+			f.ephemeral = append(f.ephemeral, p.shown())
+			continue
+		}
 		if err != nil {
 			wrong.add(p, err.Error())
 			continue
@@ -84,6 +89,9 @@ func (x *foreign) file(size int) (*File, error) {
 	}
 	f.partial = x.limited || keysOnly
 	f.lost = x.losses(keysOnly)
+	if n := len(f.ephemeral); n > 0 {
+		f.lost = append(f.lost, fmt.Sprintf("leases and sessions don't carry over, so the import leaves out %s: %s", phrase.Plural(n, "key"), some(f.ephemeral)))
+	}
 	return f, nil
 }
 
@@ -117,6 +125,9 @@ func (x *foreign) entry(p *pair) (*entry, error) {
 // isFolder reports whether a pair only says that a directory exists, as those that Consul's UI creates.
 func (p *pair) isFolder() bool { return strings.HasSuffix(p.Key, "/") && p.Value == "" }
 
+// isEphemeral reports whether a key belongs to a running program. As a node, it would outlive that program.
+func (p *pair) isEphemeral() bool { return (p.Lease != "" && p.Lease != "0") || p.Session != "" }
+
 func (p *pair) shown() string {
 	if p.scoped() {
 		return fmt.Sprintf("%.200q of %.200q", p.Key, strings.Trim(p.Partition+"/"+p.Namespace, "/"))
@@ -133,7 +144,7 @@ func (x *foreign) losses(keysOnly bool) (warnings []string) {
 	warn := func(text string, has func(*pair) bool) {
 		var keys []string
 		for i := range x.pairs {
-			if p := &x.pairs[i]; has(p) {
+			if p := &x.pairs[i]; has(p) && !p.isEphemeral() {
 				keys = append(keys, p.shown())
 			}
 		}
@@ -141,7 +152,6 @@ func (x *foreign) losses(keysOnly bool) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf(text, phrase.Plural(len(keys), "key"), some(keys)))
 		}
 	}
-	warn("leases don't carry over, so %s will never expire: %s", func(p *pair) bool { return p.Lease != "" && p.Lease != "0" })
 	warn("flags don't carry over, so %s will have none: %s", func(p *pair) bool { return p.Flags != "" && p.Flags != "0" })
 	warn("namespaces and partitions don't carry over, so %s will be beside the others: %s", (*pair).scoped)
 	if x.limited {

@@ -66,7 +66,7 @@ func TestForeignLosses(t *testing.T) {
 	for text, want := range map[string]string{
 		`[{"key": "a", "flags": 18446744073709551615, "value": ""}]`:         `flags don't carry over, so 1 key will have none: "a"`,
 		`[{"key": "a", "flags": 0, "value": "", "namespace": "team"}]`:       `namespaces and partitions don't carry over, so 1 key will be beside the others: "a" of "team"`,
-		strings.Replace(etcd("a", "1", "b", "2"), `"version"`, `"lease"`, 1): `leases don't carry over, so 1 key will never expire: "a"`,
+		strings.Replace(etcd("a", "1", "b", "2"), `"version"`, `"lease"`, 1): `leases and sessions don't carry over, so the import leaves out 1 key: "a"`,
 		limited:       "etcd has more keys than the 1 of this export, which was made with --limit",
 		etcd("a", ""): "no key has a value, as with etcdctl get --keys-only, so the data of existing nodes stays",
 	} {
@@ -87,6 +87,28 @@ func TestForeignLosses(t *testing.T) {
 	} {
 		if _, err := c.plan("/to", text, true); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestEphemeralKeysAreLeftOut(t *testing.T) {
+	for _, text := range []string{
+		strings.Replace(etcd("locks/a", "1", "b", "x"), `"version"`, `"lease"`, 1),
+		strings.Replace(etcd("no//path", "1", "b", "x"), `"version"`, `"lease"`, 1),
+		`[{"Key": "leader", "Flags": 7, "Value": "MQ==", "Session": "adf4238a"}, {"Key": "b", "Flags": 0, "Value": "eA=="}]`,
+	} {
+		c := newCluster(t)
+		if got := c.load("/to", text, false).Warnings; len(got) != 1 || !strings.Contains(got[0], "leaves out 1 key") {
+			t.Errorf("%s: got the warnings %q, want one about the key that is left out", text, got)
+		}
+		c.expect("/to", ".: null\nb: x\n")
+
+		f, err := Parse("", []byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if values, err := f.Values(); err == nil {
+			t.Errorf("%s: got the values %v, want an error", text, values)
 		}
 	}
 }

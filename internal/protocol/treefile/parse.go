@@ -28,6 +28,8 @@ type File struct {
 	foreign bool     // from Consul or etcd
 	partial bool     // the export says that it lacks keys
 	lost    []string // warnings of what the file has, and nodes can't have
+
+	ephemeral []string // the keys of leases and sessions, which entries lacks
 }
 
 // entry is what a file says about one node. A nil or false field is absent.

@@ -16,6 +16,9 @@ func (f *File) Values() (map[string]string, error) {
 	if f.partial {
 		return nil, errorAt(0, "the export lacks keys or their values; make it without --limit and --keys-only")
 	}
+	if len(f.ephemeral) > 0 {
+		return nil, errorAt(0, "the keys of leases and sessions would never expire; remove them from the export: %s", some(f.ephemeral))
+	}
 	parents := map[string]bool{}
 	for _, e := range f.entries {
 		parents[op.Parent("/" + e.name)[1:]] = true
