@@ -146,7 +146,7 @@ func TestDeletionWithKeysUsedUp(t *testing.T) {
 		d.must("coord rm /a/7")
 		d.must("coord rm -R /a")
 		d.must("coord queues cancel jobs 99-0000000000")
-		d.must("coord queues rm jobs")
+		d.must("coord queues rm jobs -y")
 		d.expectDeleted("/a")
 		d.expectDeleted("/queues/jobs")
 	})

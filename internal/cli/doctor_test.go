@@ -187,7 +187,7 @@ var doctorDrills = map[string]struct {
 		time.Sleep(time.Second)
 		d.finds(3, "critical [memory]\nmost of the data is in /queues/jobs/items; if it is a backlog, start its workers")
 		d.shows(d.shell("coord status"), "start its workers")
-		d.must("coord queues rm jobs")
+		d.must("coord queues rm jobs -y")
 		time.Sleep(time.Minute)
 
 		for key := range 3000 { // the last ones may be refused
@@ -456,7 +456,7 @@ func TestConditions(t *testing.T) {
 			d.must("coord quotas set /queues/shop- --prefix --hard-count 4")
 			time.Sleep(time.Minute)
 			d.finds(2, "warning [quota] n1, n2, n3: …is full…in the recipes of 1 prefix\ncoord quotas ls\nproblems: 1")
-			d.must("coord queues rm shop-jobs")
+			d.must("coord queues rm shop-jobs -y")
 		}},
 		"two voters": {nil, func(d *drill) {
 			d.nodes[2].halt()

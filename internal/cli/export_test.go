@@ -27,7 +27,7 @@ func TestLargeExport(t *testing.T) {
 		fmt.Fprintf(&middle, "m%04d: x\n", i)
 	}
 	must("", "limits", "txn_ops=1000")
-	if r := must("a: v0\nz: v0\n"+middle.String(), "import", "/big", "-"); !strings.Contains(r.err, "it takes 3") {
+	if r := must("a: v0\nz: v0\n"+middle.String(), "import", "/big", "-"); !strings.Contains(r.err, "takes 3 transactions") {
 		t.Errorf("it didn't say that it is done in steps: %s", r.err)
 	}
 	var writer sync.WaitGroup

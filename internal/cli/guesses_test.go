@@ -1,17 +1,12 @@
 package cli
 
 import (
-	"bytes"
-	"os"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
-
-	"github.com/coord-kv/coord/internal/cli/command"
 )
 
 func eachCommand(c *cobra.Command) []*cobra.Command {
@@ -92,77 +87,6 @@ func TestEveryFlagReadsUnits(t *testing.T) {
 	}
 }
 
-// TestUnreadInput: a command that ignores its input says so, and leaves the input to others.
-func TestUnreadInput(t *testing.T) {
-	t.Setenv("COORD_ENDPOINTS", startMember(t))
-	t.Chdir(t.TempDir())
-	if err := os.WriteFile("job.json", []byte("job"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-
-	open := func(name string) *os.File {
-		f, err := os.Open(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return f
-	}
-	pipe := func(data string, ended bool) *os.File {
-		r, w, err := os.Pipe()
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { w.Close() })
-		w.WriteString(data)
-		if ended {
-			w.Close()
-		}
-		return r
-	}
-
-	inLoop := open("job.json")
-	inLoop.Read(make([]byte, 1))
-
-	type trial struct {
-		line    string
-		in      *os.File
-		warning string
-		left    string
-	}
-	trials := []trial{
-		{"queues push q -q", pipe("job", true), "the item is empty", "job"},
-		{"queues push q -q", pipe("", false), "the item is empty", ""}, // the producer is slow
-		{"queues push q -q", open("job.json"), "the item is empty", "job"},
-		{"queues push q ''", pipe("job", true), "", "job"},
-		{"queues push q", open(os.DevNull), "", ""},
-		{"create /a", open("job.json"), "the value is empty", "job"},
-		{"queues push q", inLoop, "", "ob"},
-		{"create /b", pipe("", false), "", ""}, // as under ssh
-		{"set /a @job.json", open(os.DevNull), "give - < job.json", ""},
-		{"set /a @everyone", open(os.DevNull), "", ""},
-	}
-	if runtime.GOOS == "linux" { // other systems tell less about a pipe
-		trials = append(trials, trial{"queues push q", pipe("", true), "", ""}, // as under cron
-			trial{"create /c", pipe("job", true), "the value is empty", "job"})
-	}
-
-	for _, tc := range trials {
-		var out, errs bytes.Buffer
-		code := Run(t.Context(), words(tc.line), command.Stdio{In: tc.in, Out: &out, Err: &errs})
-		if code != 0 || (errs.Len() > 0) != (tc.warning != "") || !strings.Contains(errs.String(), tc.warning) {
-			t.Errorf("%s < %s: exit %d and %q, want the warning %q", tc.line, tc.in.Name(), code, &errs, tc.warning)
-		}
-
-		if left := make([]byte, len(tc.left)); tc.left != "" {
-			tc.in.Read(left)
-			if string(left) != tc.left {
-				t.Errorf("%s < %s has read its input", tc.line, tc.in.Name())
-			}
-		}
-		tc.in.Close()
-	}
-}
-
 // FuzzLine: any line can be read, because that happens before each command.
 func FuzzLine(f *testing.F) {
 	for _, line := range []string{"-é --=x - lock -xn 5 a -- b", "watch * -ex=1", "-e", "kv get -recurse --"} {
@@ -172,7 +96,8 @@ func FuzzLine(f *testing.F) {
 	root := allCommands()
 	f.Fuzz(func(t *testing.T, text string) {
 		l := readLine(root, strings.Split(text, " "))
-		for _, hint := range slices.Concat(l.misread(), l.flagHints(l.named, ""), l.argumentHint(l.named)) {
+		_ = l.checkDashes() // it must not panic
+		for _, hint := range slices.Concat(l.flagHints(l.named, ""), l.argumentHint(l.named)) {
 			if hint == "" {
 				t.Errorf("%q gets an empty hint", text)
 			}

@@ -35,17 +35,17 @@ func TestUndo(t *testing.T) {
 	run(0, `(?s)3 +ip:127.0.0.1 +changed +/app/db/url +"old"`, "history", "/app", "-R", "--since", "1h")
 	run(0, "old\n", "get", "/app/db/url", "--at", "2")
 	run(0, `at \S+ \(zxid 5\)`, "export", "/app", "--at", "0s ago")
-	run(3, "(?s)didn't exist at zxid 4.*add -y", "undo", "/app", "--to", "4")
+	run(1, "(?s)didn't exist then.*no terminal.*--yes", "undo", "/app", "--to", "4")
 	run(3, "didn't exist at zxid 4", "undo", "/mistyped", "--to", "4", "-y")
 	run(0, `^- /app/new.*\n- /app\n`, "undo", "/app", "--to", "4", "--dry-run")
 	run(0, `at \S+ \(zxid 5\)`, "export", "/app", "--at", fmt.Sprint(time.Now().Unix()+1))
 	run(7, `(?s)/app at \d{4}-.*reaches back to`, "undo", "/app", "--to", "1h ago")
-	run(0, `(?s)- /app/new.*\+ /app/db/url.*WARNING: this undo deletes 1 node without asking`, "undo", "/app", "--to", "2", "-q")
+	run(0, `(?s)- /app/new.*\+ /app/db/url`, "undo", "/app", "--to", "2", "-q", "-y")
 	if after := run(0, "", "export", "/app"); after != before || !strings.Contains(after, "hard_count") {
 		t.Errorf("after the undo:\n%s\nnot:\n%s", after, before)
 	}
-	run(0, "^erased the history of /app/db\n", "history", "clear", "/app/db")
-	run(0, "is the path right", "history", "clear", "/app/bd")
+	run(0, "^erased the history of /app/db\n", "history", "clear", "/app/db", "-y")
+	run(0, "is the path right", "history", "clear", "/app/bd", "-y")
 	run(7, "was erased", "get", "/app/db/url", "--at", "2")
 
 	run(0, "", "counters", "set", "n", "1")
@@ -65,7 +65,7 @@ func TestUndoOfPart(t *testing.T) {
 		{"history / -R --deleted", "coord undo /app --deleted 2-4\n$"},
 		{"undo /app --to 3 -n", "/app was already partly deleted; for all 3 nodes: coord undo /app --to 1\n"},
 		{"undo /app/db --to 1 -n", "/app is missing too"},
-		{"undo /app --to 1", "zxid 1\n3 changes applied"},
+		{"undo /app --to 1 -y", "zxid 1\n3 changes applied"},
 	} {
 		r := execute(t.Context(), "", strings.Fields(step.command)...)
 		if r.code != 0 || !regexp.MustCompile(step.want).MatchString(withoutEndpoint(t, r.err, os.Getenv("COORD_ENDPOINTS"))) {
@@ -107,6 +107,26 @@ func playUndo(t *testing.T, script string) {
 	}
 }
 
+func TestUndoOffersLatestDeletion(t *testing.T) {
+	playUndo(t, `
+		set /app/a/x 1 -p
+		undo /app => has no deletion.*exit 3
+		set /app/b/x 2 -p
+		set /other 3
+		rm -R /app/a
+		set /app/b/y 4
+		rm -R /app/b
+		rm /other
+		undo /app --deleted= -y => either.*exit 2
+		undo /app => \+ /app/b/y.*no terminal.*next: coord undo /app/b --deleted 6 --yes\nexit 1
+		get /app/b => exit 3
+		undo /app/b/x -y => /app/b is missing too
+		undo /app -y => \+ /app/b/y.*applied to /app/b
+		get /app/b/x => ^2
+		get /app/a => exit 3
+		get /other => exit 3`)
+}
+
 func TestUndoKeepsLaterWrites(t *testing.T) {
 	playUndo(t, `
 		set /shop/orders/o1 paid -p
@@ -136,7 +156,7 @@ func TestUndoContinuesNumbers(t *testing.T) {
 		queues push copy d => 99-0000000003
 		queues pop copy --try => ^b
 		queues pop copy --try => ^d
-		queues rm jobs
+		queues rm jobs -y
 		queues push jobs x => 99-0000000000
 		queues push jobs y => 99-0000000001
 		history /queues/jobs -R
@@ -176,7 +196,7 @@ func TestUndoChecksLimitsFirst(t *testing.T) {
 func TestAdviceLeavesOutFinishedJobs(t *testing.T) {
 	playUndo(t, `
 		queues push jobs lost
-		queues rm jobs
+		queues rm jobs -y
 		queues push jobs finished
 		queues pop jobs --try
 		history /queues/jobs -R --deleted
@@ -187,15 +207,15 @@ func TestUndoThroughRecipes(t *testing.T) {
 	playUndo(t, `
 		config set pay a=1 b=2
 		config set pay a=2 c=3
-		undo /config --to 1 => belongs to the configuration pay.*--force.*exit 2
-		undo /config --to 1 --force => - /config/pay/c  "3"\n~ /config/pay/a  "2" -> "1"\n.*as a new version
+		undo /config --to 1 -y => belongs to the configuration pay.*--force.*exit 2
+		undo /config --to 1 --force -y => - /config/pay/c  "3"\n~ /config/pay/a  "2" -> "1"\n.*as a new version
 		config history pay => 3 [^\n]*coord undo[^\n]*back to zxid 1
 		rm /config/pay/b
 		undo /config/pay --deleted 4 -o json => ^\{"changes":\[\{"path":"/config/pay/b","change":"create","details":\["\\"2\\""\]\},\{"path":"/config/pay","change":"change"
 		config get pay b => ^2
 		queues limits jobs --items 20000 --attempts 7
 		queues push jobs same
-		queues rm jobs
+		queues rm jobs -y
 		queues push jobs same
 		history /queues/jobs -R --deleted
 		ADVICE => max_attempts.*gets 1 item back
@@ -210,7 +230,7 @@ func TestNamesAreEscaped(t *testing.T) {
 		undo /NAME --deleted 2 => ^\+ /SHOWN
 		export /NAME
 		import /NAME/copy - => ^\+ /SHOWN/copy
-		history clear /NAME => ^erased the history of /SHOWN
+		history clear /NAME -y => ^erased the history of /SHOWN
 		config set NAME k=v => ^SHOWN version
 		latches set NAME 2 => ^SHOWN`))
 }
@@ -226,7 +246,7 @@ func TestUndoLeavesRecipes(t *testing.T) {
 		rm -R /a
 		undo / --to 3 -y => \+ /a/x.*the fence register db has a higher token.*stay as they are: the lock cron, the lock later\n2 changes
 		rm -R /fences
-		undo /fences --to 3 => /fences/db  "9"
+		undo /fences --to 3 -y => /fences/db  "9"
 		config set pay old=1
 		rm -R /config/pay
 		config set pay new=2
@@ -241,20 +261,20 @@ func TestClearConfiguration(t *testing.T) {
 		config set pay key=other
 		config set shop limit=1
 		set /config/topics/orders x -p
-		history clear /config/topics/orders => ^erased the history
-		history clear /config/pay/key => ^coord: erased the journal.*coord rm -R /config/pay/.history && coord history clear /config/pay\nexit 4
+		history clear /config/topics/orders -y => ^erased the history
+		history clear /config/pay/key -y => ^coord: erased the journal.*coord rm -R /config/pay/.history && coord history clear /config/pay\nexit 4
 		history /config/pay/key => ^TIME[^\n]*\n[^\n]*history_cleared[^\n]*\nthe history reaches
-		history clear /config/pay => coord rm -R /config/pay/.history && .*exit 4
-		history clear /config/pay/.history => coord rm -R /config/pay/.history && .*exit 4
-		history clear /config => the versions of /config/pay and /config/shop show them.*exit 4
-		history clear / => the versions of /config/pay and /config/shop show them.*exit 4
+		history clear /config/pay -y => coord rm -R /config/pay/.history && .*exit 4
+		history clear /config/pay/.history -y => coord rm -R /config/pay/.history && .*exit 4
+		history clear /config -y => the versions of /config/pay and /config/shop show them.*exit 4
+		history clear / -y => the versions of /config/pay and /config/shop show them.*exit 4
 		rm -R /config/pay/.history
 		history /config/pay/.history -R => SECRET
-		history clear /config/pay/key => ^erased the history
+		history clear /config/pay/key -y => ^erased the history
 		history /config/pay/.history -R => ^TIME[^\n]*\n([^\n]*history_cleared[^\n]*\n)+the history reaches
-		history clear /config/pay => ^erased the history of /config/pay\nthe write-ahead log
+		history clear /config/pay -y => ^erased the history of /config/pay\nthe write-ahead log
 		history /config/pay -R => ^TIME[^\n]*\n([^\n]*history_cleared[^\n]*\n)+the history reaches
-		history clear /config/pay/key => ^erased the history
+		history clear /config/pay/key -y => ^erased the history
 		config set pay key=third
 		config history pay key => ^[^\n]*\n3 [^\n]*third[^\n]*\nexit`)
 }
@@ -399,8 +419,8 @@ func TestUndoOfRecipesThatExistAgain(t *testing.T) {
 func TestClearNamesCurrentValue(t *testing.T) {
 	playUndo(t, `
 		set /a/key SECRET -p
-		history clear /a/key => /a/key still has a value
-		history clear /a => /a and the nodes below it still have
+		history clear /a/key -y => /a/key still has a value
+		history clear /a -y => /a and the nodes below it still have
 		rm /a/key
-		history clear /a/key => change a password anyway\nexit`)
+		history clear /a/key -y => change a password anyway\nexit`)
 }

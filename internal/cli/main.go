@@ -33,11 +33,15 @@ func dispatch(ctx context.Context, args []string, io command.Stdio) (_ *cobra.Co
 	words := command.SeparateExec(args)
 	root.SetArgs(words)
 	typed := readLine(root, words)
-	for _, warning := range typed.misread() {
-		g.Warn("%s", warning)
-	}
+	ctx = command.WithTyped(ctx, args)
 
-	c, err := root.ExecuteContextC(command.WithTyped(ctx, args))
+	c, err := typed.named, typed.checkDashes()
+	if err == nil {
+		c, err = root.ExecuteContextC(ctx)
+	} else {
+		c.SetContext(ctx)
+		err = c.FlagErrorFunc()(c, err) // it chooses the exit code
+	}
 	if err == nil {
 		return c, command.ExitOK
 	}

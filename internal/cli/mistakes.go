@@ -52,9 +52,6 @@ func (l line) explain(c *cobra.Command, e *command.Error) {
 	case isInvalid:
 		hints = l.flagHints(l.named, "")
 	case strings.HasPrefix(e.Why, "usage: ") && (!l.dashes || !l.runsProgram()) && c.ValidateArgs(l.args) != nil:
-		if len(l.misread()) > 0 { // a proposed line would keep these flags
-			e.Next = c.CommandPath() + " --help"
-		}
 		if strings.HasSuffix(e.Next, " --help") {
 			hints = append(l.flagHints(c, ""), l.argumentHint(c)...)
 		}
@@ -239,9 +236,9 @@ func (l line) argumentHint(c *cobra.Command) []string {
 	return nil
 }
 
-// misread returns a warning for each word that is accepted in another meaning, as -endpoints=A is
-// read as -e ndpoints=A. Scripts may rely on that reading, so it isn't an error.
-func (l line) misread() (warnings []string) {
+// checkDashes refuses a long flag with one dash that would be accepted in another meaning, as
+// -endpoints=A would be read as -e ndpoints=A.
+func (l line) checkDashes() error {
 	for _, typed := range l.flags {
 		_, isGuess := findGuess(l.named, typed)
 		if typed[1] == '-' || (!isGuess && !slices.Contains(flagNames(l.named), typed[1:])) {
@@ -254,10 +251,9 @@ func (l line) misread() (warnings []string) {
 				break // an error will follow
 			}
 			if f.NoOptDefVal == "" {
-				warnings = append(warnings, fmt.Sprintf("%s is read as %s %s; %s", typed, typed[:i+1], typed[i+1:], l.pointer(l.named, typed)))
-				break
+				return fmt.Errorf("%s would be read as %s %s; %s", typed, typed[:i+1], typed[i+1:], l.pointer(l.named, typed))
 			}
 		}
 	}
-	return warnings
+	return nil
 }

@@ -84,7 +84,7 @@ func TestVersionsGiveWayOnce(t *testing.T) {
 		for i := range 20 {
 			d.must(fmt.Sprint("coord config set shop-web n=", i))
 		}
-		d.must("coord quotas set /config/shop- --prefix --hard-bytes 1")
+		d.must("coord quotas set /config/shop- --prefix --hard-bytes 1B")
 
 		var first string
 		for range 2 {
@@ -138,7 +138,7 @@ func TestQuotaOfWriterWhoCantDelete(t *testing.T) {
 	_, shop := closeCluster(t)
 	outputOf(t, "rules set /config shop=crw")
 	as(t, shop, "config set app n=1", "config set app n=2")
-	outputOf(t, "quotas set /config/app --hard-bytes 1")
+	outputOf(t, "quotas set /config/app --hard-bytes 1B")
 
 	t.Setenv("COORD_TOKEN", shop)
 	expectParts(t, "config set app n=3", 1, "quota_exceeded")

@@ -46,7 +46,7 @@ func TestRemoveLargeQueue(t *testing.T) {
 		}
 		popped := make(chan result)
 		go func() { popped <- d.shell("coord queues pop jobs --wait 2m") }()
-		d.shows(d.slowly(time.Second, "queues", "rm", "jobs"), "jobs is removed\nin steps")
+		d.shows(d.slowly(time.Second, "queues", "rm", "jobs", "-y"), "jobs is removed\nin steps")
 		if r := <-popped; r.code != command.ExitNotFound {
 			t.Errorf("a consumer: %+v", r)
 		}
@@ -69,7 +69,7 @@ func TestQueueDuringRemoval(t *testing.T) {
 			d.do(delays)
 		}
 		removed := make(chan result)
-		go func() { removed <- d.slowly(time.Second, "queues", "rm", "jobs") }()
+		go func() { removed <- d.slowly(time.Second, "queues", "rm", "jobs", "-y") }()
 		time.Sleep(15 * time.Second)
 		d.shows(d.shell("coord queues push jobs second"), "99-0000000001")
 		d.shows(d.shell("coord queues push jobs third"), "its limit is 1 item")
@@ -80,7 +80,7 @@ func TestQueueDuringRemoval(t *testing.T) {
 // TestFullQueue: the error names the limit and the command that changes it. A real quota stays a quota.
 func TestFullQueue(t *testing.T) {
 	runDrill(t, 1, nil, func(d *drill) {
-		d.must("coord queues limits jobs --items 1 --bytes 5")
+		d.must("coord queues limits jobs --items 1 --bytes 5B")
 		d.shows(d.shell("coord queues push jobs 123456"), "the queue is full: its limit is 5 bytes\ncoord queues limits jobs")
 		d.must("coord queues push jobs 1")
 		d.shows(d.shell("coord queues push jobs 2"), "the queue is full: its limit is 1 item\ncoord queues limits jobs")

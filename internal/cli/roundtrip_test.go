@@ -155,9 +155,13 @@ func (r *roundTrip) attributes(dir string) map[string]nodeAttributes {
 // grow creates a subtree whose names and data resemble those of recipes.
 func (r *roundTrip) grow(path string) {
 	data := oneOf(r, "", "text", "\xff\x00", `{"version":3,"db":"x"}`, `{"version":1}`)
+	value := "-"
+	if data == "" {
+		value = ""
+	}
 	switch kind := oneOf(r, op.Persistent, op.Persistent, op.Container, op.TTL); {
 	case kind == op.TTL && op.Base(path) != "period": // that would be the mark of a job
-		r.run(data, "create", path, "-", "--ttl", "1h")
+		r.run(data, "create", path, value, "--ttl", "1h")
 	case r.IntN(3) > 0:
 		body := jute.AppendBuffer(jute.AppendString(nil, path), oneOf(r, []byte(data), []byte(data), nil))
 		body = jute.AppendACL(body, r.acl())
@@ -167,9 +171,9 @@ func (r *roundTrip) grow(path string) {
 			r.call(jute.OpCreate, jute.AppendInt(body, 0))
 		}
 	case kind == op.Container:
-		r.run(data, "create", path, "-", "--container")
+		r.run(data, "create", path, value, "--container")
 	default:
-		r.run(data, "create", path, "-")
+		r.run(data, "create", path, value)
 	}
 
 	if r.IntN(3) == 0 {
@@ -198,7 +202,7 @@ func (r *roundTrip) setACL(path string) {
 		return
 	}
 
-	args := []string{"acls", "set", path}
+	args := []string{"acls", "set", "-y", path}
 	for _, entry := range r.acl() {
 		args = append(args, acltext.Format(entry))
 	}
@@ -282,15 +286,4 @@ func (r *roundTrip) exchange(frame []byte) []byte {
 	_, err = io.ReadFull(r.zooKeeper, reply)
 	r.must(err)
 	return reply
-}
-
-func TestGetOfBinaryData(t *testing.T) {
-	runDrill(t, 1, nil, func(d *drill) {
-		d.do(&op.Create{Path: "/key", Data: []byte("\xff\x00")})
-		for line, want := range map[string]string{"coord get /key": "\xff\x00\n", "coord get --raw /key": "\xff\x00"} {
-			if got := d.must(line); got != want {
-				d.Errorf("%s: got %q, want %q", line, got, want)
-			}
-		}
-	})
 }

@@ -169,6 +169,15 @@ func Bytes(s string) (int64, error) {
 	return Size(s)
 }
 
+// Limit is like Bytes, for a size above which writes are refused. Below 1KiB it needs a unit: such a
+// limit stops nearly all writes, so the unit was probably forgotten.
+func Limit(s string) (int64, error) {
+	if n, err := Int[int64](s); err == nil && n > 0 && n < 1<<10 {
+		return 0, fmt.Errorf("needs a unit, such as %dMiB or %[1]dB", n)
+	}
+	return Bytes(s)
+}
+
 var (
 	leadingZeros = regexp.MustCompile(`^([-+]?)0[0_]*(\d)`)
 	thousands    = regexp.MustCompile(`^\d{1,3}(,\d{3})+$`)

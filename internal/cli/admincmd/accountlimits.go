@@ -47,8 +47,6 @@ made up for it.`,
 			if err != nil {
 				return adminFailed(err, listAccountsCommand, "set the limits of %q", in.Account)
 			}
-			warnOfUnit(a, "results", in.Results)
-			warnOfUnit(a, "byte-rate", in.ByteRate)
 			a.Shown(answer.Body, "the limits are set; "+describeRate(*account))
 			return noteUse(a, raiseToBusiest(ctx, a, *account), *account)
 		}),
@@ -74,12 +72,6 @@ func setRate(ctx context.Context, a *command.Invocation, in *spec.AccountSetting
 
 	a.Shown(answer.Body, describeRate(*account))
 	return noteUse(a, raiseToBusiest(ctx, a, *account), *account)
-}
-
-func warnOfUnit(a *command.Invocation, flag string, size *int64) {
-	if size != nil && *size > 0 && *size < 1<<10 {
-		a.Warn("--%s is only %d B; if you meant more, add a unit, such as %[2]dMiB", flag, *size)
-	}
 }
 
 func describeRate(x spec.Account) string {

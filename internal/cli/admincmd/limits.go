@@ -23,8 +23,8 @@ func newLimits(g *command.Globals) *cobra.Command {
 		Short: "Show or set the limits for requests, for all members",
 		Long: `Show the limits for requests: sizes, numbers, and the range of session timeouts. They are part of the
 replicated state. With arguments, set these limits and leave the others unchanged. That needs the permission
-to administer the root node. A size is a number of bytes, or has a unit. At a terminal, the command asks before
-it sets one below 1KiB.`,
+to administer the root node. A size is a number of bytes, or has a unit. Below 1KiB it needs a unit, because
+such a limit stops nearly all writes.`,
 		Example: `  coord limits
   coord limits data_bytes=2MiB session_max=1h`,
 		Args: cobra.ArbitraryArgs,
@@ -50,12 +50,9 @@ it sets one below 1KiB.`,
 			return nil
 		}),
 	}
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "don't ask for confirmation")
+	c.Flags().BoolVarP(&yes, "yes", "y", false, "accept a size below 1KiB without a unit")
 	return g.WithFlags(c)
 }
-
-// leastSize is the size in bytes below which a limit was probably meant in another unit.
-const leastSize = 1024
 
 func printLimits(ctx context.Context, a *command.Invocation, args []string, yes bool) (*coord.Answer, error) {
 	if len(args) == 0 {
@@ -65,7 +62,6 @@ func printLimits(ctx context.Context, a *command.Invocation, args []string, yes 
 		return answer, err
 	}
 	named := map[string]any{}
-	var tiny []string
 	for _, arg := range args {
 		name, value, ok := strings.Cut(arg, "=")
 		if !ok {
@@ -76,19 +72,14 @@ func printLimits(ctx context.Context, a *command.Invocation, args []string, yes 
 		}
 		named[name] = value
 		n, err := units.Named(name, value)
+		if units.IsSize(name) && !yes {
+			n, err = units.Limit(value)
+		}
 		if err != nil && units.IsSize(name) {
 			return nil, command.UsageError(a.Cmd, fmt.Errorf("%s %q %w", name, value, err))
 		}
 		if err == nil {
 			named[name] = n
-			if units.IsSize(name) && n > 0 && n < leastSize {
-				tiny = append(tiny, arg)
-			}
-		}
-	}
-	if len(tiny) > 0 {
-		if err := confirm(a, yes, strings.Join(tiny, " ")+" is in bytes, so most writes would fail, also those of locks", "Set it?"); err != nil {
-			return nil, err
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)

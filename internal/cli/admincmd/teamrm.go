@@ -2,7 +2,6 @@ package admincmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -198,21 +197,7 @@ func (r *teamRemoval) propose(yes bool) error {
 		return err
 	}
 	r.warn()
-
-	// Other commands go ahead without a terminal. Here, nobody would have read the list.
-	declined := &command.Error{Code: command.ExitOther, Err: errors.New("nothing was removed")}
-	switch {
-	case yes:
-		return nil
-	case !command.IsTerminal(a.IO.In) || !command.IsTerminal(a.IO.Err):
-		declined.Why = "there is no terminal at which to ask"
-		declined.Next, declined.Again = a.Again("yes"), true
-	case a.Confirm("Remove the team " + r.name + " with all this?"):
-		return nil
-	default:
-		declined.Why = "the response was not yes"
-	}
-	return declined
+	return a.Confirm(yes, "Remove the team "+r.name+" with all this?")
 }
 
 func (r *teamRemoval) rows() (rows [][]string) {

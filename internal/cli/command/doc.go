@@ -71,6 +71,7 @@
 //	numbers.go, size.go   durations, counts and sizes
 //	moment.go, clock.go   zxids, ages and times as people write them
 //	input.go              data from an argument, a file or standard input
+//	confirm.go            the question before a command deletes or overwrites
 //
 // Requests:
 //

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/coord-kv/coord/op"
@@ -16,44 +17,69 @@ const (
 	MaxTxn   = 2 * op.MaxRequestBytes
 )
 
-// Data returns the data to store: the argument, standard input for "-", or nothing without an argument.
+// Data returns the data to store: the second argument, or standard input for "-". Without that
+// argument there is no data.
 func (a *Invocation) Data(args []string) ([]byte, error) {
-	if len(args) < 2 {
+	switch {
+	case len(args) < 2 && a.hasUnreadFile():
+		return nil, UsageError(a.Cmd, ErrNoValue)
+	case len(args) < 2:
 		return nil, nil
-	}
-	if args[1] == "-" {
-		return a.Stdin(MaxValue)
+	case args[1] != "-":
+		return []byte(args[1]), a.RefuseFileName(args[1], args[1], "-")
 	}
 
-	if name, ok := strings.CutPrefix(args[1], "@"); ok { // consul and curl would read this file
-		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
-			a.Warn("the value is the text %q; to store the file, give - < %s", args[1], Pasteable(name))
+	data, err := a.Stdin(MaxValue)
+	if file, _ := a.inputFile(); err == nil && len(data) == 0 && file == nil {
+		return nil, &Error{
+			Code: ExitUsage, Err: errors.New("standard input is empty, so nothing was changed"),
+			Why: "the program that should write it may have failed", Next: `for an empty value, give "" instead of "-"`,
 		}
 	}
-	return []byte(args[1]), nil
+	return data, err
 }
 
-// UnreadInput reports whether standard input has data, and whether it is a pipe that may get some.
-// It reads nothing, because the input may belong to a loop around this command.
-func (a *Invocation) UnreadInput() (has, mayGet bool) {
-	f, ok := a.IO.In.(*os.File)
-	if !ok {
-		return false, false
-	}
+// ErrNoValue says that a command lacks the argument with its data.
+var ErrNoValue = errors.New(`the value is missing; "-" reads it from standard input, "" is an empty one`)
 
-	switch info, err := f.Stat(); {
-	case err != nil:
-	case info.Mode().IsRegular():
-		at, err := f.Seek(0, io.SeekCurrent)
-		return err == nil && at == 0 && info.Size() > 0, false // after 0, a loop is reading it
-	case info.Mode()&(os.ModeNamedPipe|os.ModeSocket) != 0:
-		return pollPipe(f)
+// RefuseFileName refuses the value @FILE, because users of curl and consul mean the content of that
+// file. arg is the argument with the value, and instead is what reads standard input in its place.
+func (a *Invocation) RefuseFileName(arg, value, instead string) error {
+	name, ok := strings.CutPrefix(value, "@")
+	dash := a.Cmd.ArgsLenAtDash()
+	if !ok || (dash >= 0 && slices.Contains(a.Cmd.Flags().Args()[dash:], arg)) {
+		return nil
 	}
-	return false, false
+	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	return &Error{
+		Code: ExitUsage, Err: fmt.Errorf("%q could mean a text or a file, so nothing was changed", value),
+		Why:  fmt.Sprintf("to store the file, replace %s with: %s < %s", Pasteable(arg), instead, Pasteable(name)),
+		Next: "to store the text, put -- before it",
+	}
 }
 
-// OnlyDashReads is the reason why something was stored without the data of standard input.
-const OnlyDashReads = `only "-" reads standard input; give "" if that is intended`
+// inputFile returns standard input and its size if it is a regular file, and otherwise nil.
+func (a *Invocation) inputFile() (*os.File, int64) {
+	if f, ok := a.IO.In.(*os.File); ok {
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+			return f, info.Size()
+		}
+	}
+	return nil, 0
+}
+
+// hasUnreadFile reports whether standard input is a file with data that nobody has begun to read.
+// Any other input may belong to a loop or a script around this command.
+func (a *Invocation) hasUnreadFile() bool {
+	f, size := a.inputFile()
+	if size == 0 {
+		return false
+	}
+	at, err := f.Seek(0, io.SeekCurrent)
+	return err == nil && at == 0
+}
 
 // Stdin reads standard input, up to the limit of the server.
 func (a *Invocation) Stdin(limit int64) ([]byte, error) {
@@ -93,7 +119,7 @@ func (a *Invocation) readInput(name string, r io.Reader, limit int64) ([]byte, e
 	case int64(len(b)) > limit:
 		return nil, &Error{
 			Code: ExitOther, Err: fmt.Errorf("%s is too large", name), Why: fmt.Sprintf("the limit is %d bytes", limit),
-			Next: "store large things elsewhere, and where they are here",
+			Next: "put large data into a file or object store, and store only its address here",
 		}
 	}
 	return b, nil

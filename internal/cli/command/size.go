@@ -15,13 +15,9 @@ func SizeVar[T int | int64](flags *pflag.FlagSet, p *T, name string, value T, he
 	flags.Var(sizeValue[T]{p}, name, help)
 }
 
-// OptionalSizeVar is SizeVar for a flag for which 0 is different from not being set.
+// OptionalSizeVar defines a flag for a limit on writes, for which 0 is different from not being set.
 func OptionalSizeVar(flags *pflag.FlagSet, p **int64, name, help string) {
-	parse := func(s string) (n int64, err error) {
-		err = sizeValue[int64]{&n}.Set(s)
-		return n, err
-	}
-	flags.Var(optionalFlag[int64]{p, parse, "size"}, name, help)
+	flags.Var(optionalFlag[int64]{p, units.Limit, "size"}, name, help)
 }
 
 type sizeValue[T int | int64] struct{ p *T }

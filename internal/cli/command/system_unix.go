@@ -32,27 +32,6 @@ func isReadWrite(f *os.File) bool {
 	return err == nil && flags&unix.O_ACCMODE == unix.O_RDWR
 }
 
-// pollPipe reports whether a pipe or socket has data, and whether its writer is still there.
-func pollPipe(f *os.File) (hasData, open bool) {
-	raw, err := f.SyscallConn() // Fd would make the file blocking
-	if err != nil {
-		return false, true
-	}
-
-	fds := []unix.PollFd{{Events: unix.POLLIN}}
-	_ = raw.Control(func(fd uintptr) {
-		fds[0].Fd = int32(fd)
-		_, _ = unix.Poll(fds, 0) // without an answer, the pipe counts as open
-		hasData = fds[0].Revents&unix.POLLIN != 0
-
-		// A socket is readable at its end too.
-		if n, _, err := unix.Recvfrom(int(fd), make([]byte, 1), unix.MSG_PEEK|unix.MSG_DONTWAIT); err == nil && n == 0 {
-			hasData, fds[0].Revents = false, unix.POLLHUP
-		}
-	})
-	return hasData, fds[0].Revents&unix.POLLHUP == 0
-}
-
 // lockDir waits for an exclusive lock on a directory. Closing the file releases it.
 func lockDir(dir string) (*os.File, error) {
 	f, err := os.Open(dir)

@@ -25,9 +25,6 @@ func mayWrite(string) bool { return false }
 // isReadWrite is false, because Go doesn't replace a closed standard input on Windows.
 func isReadWrite(*os.File) bool { return false }
 
-// pollPipe takes every pipe for an open one without data.
-func pollPipe(*os.File) (hasData, open bool) { return false, true }
-
 // lockDir locks a file in the directory, because Windows can't lock directories.
 func lockDir(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_RDWR|os.O_CREATE, 0o600)

@@ -197,13 +197,13 @@ func newTree(g *command.Globals) *cobra.Command {
 		Args:              rootArgs,
 		ValidArgsFunction: g.CompletePath,
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+			if values && a.Output == "raw" {
+				return command.UsageError(a.Cmd, errors.New("-o raw prints only paths; leave out --values, or use -o json"))
+			}
 			o, path := &listing{recursive: true}, rootOr(args)
 			all, err := o.read(ctx, a, path)
 			if err != nil {
 				return command.Failed(err, "list %s", path)
-			}
-			if values && a.Output == "raw" {
-				a.Warn("-o raw prints only the paths; -o json has the values too")
 			}
 			if a.Output != "table" {
 				return o.print(a, path, all)

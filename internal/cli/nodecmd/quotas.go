@@ -190,7 +190,11 @@ hyphen, and lies directly in the directory of a recipe. Only an administrator ca
 	limit := func(p *int64, name, help string) {
 		*p = -1
 		c.Flags().Func(name, help, func(s string) (err error) {
-			if *p, err = units.Named(name, s); *p < 0 {
+			*p, err = units.Named(name, s)
+			if name == "hard-bytes" {
+				*p, err = units.Limit(s)
+			}
+			if *p < 0 {
 				return errors.New("must be a whole number, or 0 for no limit")
 			}
 			return err

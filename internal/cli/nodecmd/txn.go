@@ -41,11 +41,13 @@ doesn't exist, or the session has ended. In both cases nothing has changed, and 
   echo '{"checks":[{"path":"/app/db-url","version":1}],
          "ops":[{"op":"set","path":"/app/db-url","data":"new"}]}' | coord txn`,
 		Args: command.NoArgs,
-		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, _ []string) error {
+		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, _ []string) error {
 			body, err := readTxn(a, file)
 			if err != nil {
 				return err
 			}
+			ctx, cancel := a.StartTimeout(ctx)
+			defer cancel()
 
 			req := w.WriteOptions(a.Cmd)
 			if err := chooseSession(ctx, a, &req, session, body); err != nil {

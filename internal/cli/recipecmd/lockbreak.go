@@ -33,7 +33,7 @@ holder, give --token the token that coord locks show prints.`,
 				return withNextStep(command.Failed(err, "break lock %q", args[0]), command.Proposal("locks show", args[0]), op.NotHolder)
 			}
 			in.Name, in.By = args[0], cmp.Or(in.By, author(a))
-			if !yes && command.IsTerminal(a.IO.In) && command.IsTerminal(a.IO.Err) {
+			if !yes && a.CanAsk() {
 				token, err := confirmBreak(ctx, a, &in.LockToken)
 				if err != nil {
 					return failed(err)
@@ -80,10 +80,8 @@ func confirmBreak(ctx context.Context, a *command.Invocation, in *spec.LockToken
 		return 0, op.Errorf(op.NotHolder, "nobody holds it with token %d", in.Token)
 	case grants[at].token == 0:
 		return 0, op.Errorf(op.Denied, "you may not read who holds it; with -y, the command takes it from whoever does")
-	case !a.Confirm(grants[at].text):
-		return 0, &command.Error{Code: command.ExitOther, Err: fmt.Errorf("didn't break lock %q", in.Name)}
 	}
-	return grants[at].token, nil
+	return grants[at].token, a.Confirm(false, grants[at].text)
 }
 
 // breakQuestion asks whether to break the grant with this token.

@@ -94,14 +94,20 @@ func removeNamed(
 		Example: "  " + example,
 		Args:    aName(what, 0),
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
-			answer, err := deleteInSteps(ctx, a, r, args[0], contents)
-			if err != nil {
-				return withNextStep(command.Failed(err, "remove %s %q", what, args[0]), a.Cmd.Parent().CommandPath()+" ls", op.NoNode)
-			}
-			a.Shown(answer.Body, args[0]+" is removed")
-			return nil
+			return remove(ctx, a, what, r, args[0], contents)
 		}),
 	})
+}
+
+func remove(
+	ctx context.Context, a *command.Invocation, what string, r spec.Route[spec.Named, spec.DeletedName], name string, contents func(string) []string,
+) error {
+	answer, err := deleteInSteps(ctx, a, r, name, contents)
+	if err != nil {
+		return withNextStep(command.Failed(err, "remove %s %q", what, name), a.Cmd.Parent().CommandPath()+" ls", op.NoNode)
+	}
+	a.Shown(answer.Body, name+" is removed")
+	return nil
 }
 
 // deleteInSteps deletes something in one transaction. While it is too large for that, its contents are deleted in steps. The

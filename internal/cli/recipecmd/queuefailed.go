@@ -234,7 +234,8 @@ func settleFailed(
 }
 
 func queueLimits(g *command.Globals) *cobra.Command {
-	var items, bytes, attempts int64
+	var items, attempts int64
+	var maxBytes *int64
 	var delay time.Duration
 	c := &cobra.Command{
 		Use:   "limits NAME [--attempts N] [--retry-delay 1s] [--items N] [--bytes SIZE]",
@@ -247,6 +248,7 @@ created if it doesn't exist.`,
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
 			name := spec.Named{Name: args[0]}
 			q, answer, err := coord.Ask(ctx, a.Client, spec.ReadQueue, &spec.PollNamed{Named: name}, a.ReadHeader())
+			bytes := *cmp.Or(maxBytes, new(int64))
 			set := items != 0 || bytes != 0 || attempts != 0 || a.Cmd.Flags().Changed("retry-delay")
 			if set && errors.Is(err, &op.Error{Code: op.NoNode}) {
 				q, err = &spec.Queue{MaxItems: queue.DefaultItems, MaxBytes: queue.DefaultBytes}, nil
@@ -279,7 +281,7 @@ created if it doesn't exist.`,
 		}),
 	}
 	c.Flags().Int64Var(&items, "items", 0, "maximum number of items (default: 10000)")
-	command.SizeVar(c.Flags(), &bytes, "bytes", 0, "maximum total size of the items, in bytes or with a unit (default: 64MiB)")
+	command.OptionalSizeVar(c.Flags(), &maxBytes, "bytes", "maximum total size of the items, such as 16MiB (default: 64MiB)")
 	c.Flags().Int64Var(&attempts, "attempts", 0, "number of times that an item is received before it fails (default: 5)")
 	c.Flags().DurationVar(&delay, "retry-delay", 0, "delay after the first failed attempt, which then doubles up to 10m; 0s for none (default: 1s)")
 	return g.WithFlags(c)

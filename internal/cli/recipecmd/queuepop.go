@@ -270,7 +270,7 @@ func printItem(ctx context.Context, a *command.Invocation, s *coord.Session, nam
 	case "json":
 		a.Out.Encode(withData(map[string]any{"queue": name, "id": x.ID, "priority": x.Priority}, x.Data))
 	default:
-		a.Out.Value(x.Data)
+		a.Out.Data(x.Data)
 	}
 	if err := a.Out.Flush(); err != nil {
 		recipe.CleanupFailed(s.Conn(), release(limited, s, name, x))

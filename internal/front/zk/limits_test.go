@@ -227,7 +227,7 @@ func TestSetQuotaWarns(t *testing.T) {
 		c.call(jute.OK, jute.OpSetData, set("/zookeeper/quota/app/zookeeper_limits", []byte("count=2,bytes=-1")))
 		c.call(jute.OK, jute.OpSetData, set("/zookeeper/quota/app/zookeeper_limits", []byte("count=-1,bytes=9;countHardLimit=5")))
 	})
-	if want := "coord quotas set '/app' --soft-count 0 --soft-bytes 9 --hard-count 5 --hard-bytes 0"; !strings.Contains(log.String(), want) {
+	if want := "coord quotas set '/app' --soft-count 0 --soft-bytes 9 --hard-count 5 --hard-bytes 0B"; !strings.Contains(log.String(), want) {
 		t.Errorf("the log after setData on a quota node = %q, want it to contain %q", &log, want)
 	}
 }

@@ -247,16 +247,6 @@ func WarnOfRestarts(stateVersion uint32, dirs string) string {
 	return fmt.Sprintf("state version %d can't continue the sequence of %s: %s. To avoid that, first run coord upgrade", stateVersion, dirs, numbersRepeat)
 }
 
-// Deletions returns the number of nodes that the plan deletes.
-func (p *Plan) Deletions() (n int) {
-	for _, c := range p.Changes {
-		if c.New == nil {
-			n++
-		}
-	}
-	return n
-}
-
 // NeedsFit reports whether the plan depends on the state version.
 func (p *Plan) NeedsFit() bool {
 	return slices.ContainsFunc(p.Changes, func(c Change) bool {
