@@ -12,6 +12,7 @@ import (
 
 	"github.com/coord-kv/coord/coord/internal/following"
 	"github.com/coord-kv/coord/internal/base/wakeup"
+	"github.com/coord-kv/coord/internal/recipe/discovery"
 )
 
 // ErrNoInstance is the error if a service has no usable instance.
@@ -87,20 +88,11 @@ func (b *Balancer) take(list []*Instance, err error) {
 
 // InUse returns the usable instances: those that are Passing, or if there are none, those with a Warning.
 func InUse(list []Instance) []Instance {
-	return inUse(slices.Clone(list), func(x Instance) Status { return x.Status })
+	return discovery.InUse(slices.Clone(list), func(x Instance) discovery.Status { return discovery.Status(x.Status) })
 }
 
 func usable(list []*Instance) []*Instance {
-	return inUse(list, func(x *Instance) Status { return x.Status })
-}
-
-// inUse removes the instances that aren't usable.
-func inUse[T any](list []T, status func(T) Status) []T {
-	best := Warning
-	if slices.ContainsFunc(list, func(x T) bool { return status(x) == Passing }) {
-		best = Passing
-	}
-	return slices.DeleteFunc(list, func(x T) bool { return status(x) != best })
+	return discovery.InUse(list, func(x *Instance) discovery.Status { return discovery.Status(x.Status) })
 }
 
 // Pick returns the next instance. The first call waits until the instances are known. The error is ErrNoInstance if

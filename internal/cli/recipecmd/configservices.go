@@ -14,7 +14,7 @@ import (
 	algorithm "github.com/coord-kv/coord/internal/recipe/discovery"
 )
 
-// listedServices has the passing instances of the services that templates list. It follows a service from its first use,
+// listedServices has the instances of the services that templates list. It follows a service from its first use,
 // because a name can come from a value. One goroutine calls its methods.
 type listedServices struct {
 	a       *command.Invocation
@@ -64,10 +64,11 @@ func (l *listedServices) list(ctx context.Context, name string, tags []string) (
 		}
 		l.used[name] = all
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(x discovery.Instance) bool {
+	matching := slices.DeleteFunc(slices.Clone(all), func(x discovery.Instance) bool {
 		unusable := !plainAddress.MatchString(x.Address) || x.Port == 0 // nginx would refuse the whole file
 		return unusable || slices.ContainsFunc(tags, func(t string) bool { return !slices.Contains(x.Tags, t) })
-	}), nil
+	})
+	return discovery.InUse(matching), nil
 }
 
 func (l *listedServices) current(ctx context.Context, name string) (all []discovery.Instance, err error) {
@@ -77,7 +78,7 @@ func (l *listedServices) current(ctx context.Context, name string) (all []discov
 	if !ok {
 		limited, cancel := context.WithTimeout(ctx, l.a.Timeout)
 		defer cancel()
-		if all, err = discovery.Resolve(limited, l.a.Client, name, discovery.PassingOnly()); err != nil {
+		if all, err = discovery.Resolve(limited, l.a.Client, name); err != nil {
 			return nil, err
 		}
 		l.assume(name, all)
@@ -118,7 +119,7 @@ func (l *listedServices) dropUnused() {
 // follow keeps the instances of a service up to date until ctx ends.
 func (l *listedServices) follow(ctx context.Context, name string) {
 	for failed := false; ctx.Err() == nil; {
-		for all, err := range discovery.Watch(ctx, l.a.Client, name, discovery.PassingOnly()) {
+		for all, err := range discovery.Watch(ctx, l.a.Client, name) {
 			switch {
 			case ctx.Err() != nil:
 				return

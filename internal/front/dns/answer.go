@@ -113,7 +113,7 @@ func (a *response) host(addrs ...netip.Addr) {
 	}
 }
 
-// service adds the passing instances of a service.
+// service adds the usable instances of a service.
 func (a *response) service(ctx context.Context, what subject) error {
 	if stale := a.s.cfg.Stale; stale != nil {
 		if why, _ := stale(); why != nil {
@@ -144,15 +144,19 @@ func (a *response) service(ctx context.Context, what subject) error {
 	case a.q.Qtype == dns.TypeSRV:
 		a.srv(&all.srv)
 	case a.q.Qtype == dns.TypeA && what.kind == service:
-		a.addresses(ctx, &all.a)
+		return a.addresses(ctx, &all.a)
 	case a.q.Qtype == dns.TypeAAAA && what.kind == service:
-		a.addresses(ctx, &all.aaaa)
+		return a.addresses(ctx, &all.aaaa)
 	}
 	return nil
 }
 
-// addresses adds addresses until the response is full. Host names are resolved in parallel.
-func (a *response) addresses(ctx context.Context, p *pool) {
+var errUnresolved = errors.New("couldn't resolve the host name of an instance")
+
+// addresses adds addresses until the response is full. Host names are resolved in parallel. It
+// fails if it has no address and a lookup gave no answer: an empty response would say that there is
+// no address, and the client wouldn't ask another member.
+func (a *response) addresses(ctx context.Context, p *pool) error {
 	var pending []*hostEntry
 	for t := range p.draw(a.s.random) {
 		if t.addr.IsValid() {
@@ -163,15 +167,22 @@ func (a *response) addresses(ctx context.Context, p *pool) {
 			pending = append(pending, e)
 		}
 		if a.overflows() {
-			return
+			return nil
 		}
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, lookupWait)
 	defer cancel()
+	complete := true
 	for _, e := range pending {
-		a.host(e.addresses(ctx)...)
+		addrs, known := e.addresses(ctx)
+		a.host(addrs...)
+		complete = complete && known
 	}
+	if !complete && len(a.m.Answer) == 0 {
+		return errUnresolved
+	}
+	return nil
 }
 
 // srv adds SRV records with their address records, until the response is full. It leaves out an

@@ -67,13 +67,16 @@ func (w *testMember) many(t testing.TB, n int) {
 	}
 }
 
-// resolver resolves only these hosts.
+// resolver resolves only these hosts, and fails for unanswered.example.com.
 func resolver(hosts map[string]string) lookup {
 	return func(_ context.Context, _, host string) ([]netip.Addr, error) {
 		if text, ok := hosts[host]; ok {
 			return []netip.Addr{netip.MustParseAddr(text)}, nil
 		}
-		return nil, errors.New("no such host")
+		if host == "unanswered.example.com" {
+			return nil, errors.New("server misbehaving")
+		}
+		return nil, &net.DNSError{IsNotFound: true}
 	}
 }
 

@@ -94,13 +94,18 @@ func (e *hostEntry) now() []netip.Addr {
 	}
 }
 
-// addresses returns the addresses of the host, and waits if none are known.
-func (e *hostEntry) addresses(ctx context.Context) []netip.Addr {
-	if len(e.before) == 0 {
-		select {
-		case <-e.done:
-		case <-ctx.Done():
-		}
+// addresses waits for the lookup of a host that has no addresses yet. known is false if the
+// resolver has failed, or hasn't answered before ctx ended.
+func (e *hostEntry) addresses(ctx context.Context) (addrs []netip.Addr, known bool) {
+	select {
+	case <-e.done:
+	case <-ctx.Done():
 	}
-	return e.now()
+
+	select {
+	case <-e.done: // also if ctx has ended too
+		return e.addrs, !e.failed
+	default:
+		return nil, false
+	}
 }

@@ -42,3 +42,20 @@ func TestLookupFails(t *testing.T) {
 		}
 	})
 }
+
+func TestSlowLookupIsUnknown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := hosts{lookup: func(ctx context.Context, _, _ string) ([]netip.Addr, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}}
+		ctx, cancel := context.WithTimeout(t.Context(), lookupWait)
+		defer cancel()
+
+		e := h.ask("backend.example.com")
+		if addrs, known := e.addresses(ctx); known {
+			t.Errorf("before the resolver's answer, the addresses are known to be %v", addrs)
+		}
+		<-e.done
+	})
+}

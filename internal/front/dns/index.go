@@ -21,7 +21,7 @@ type index struct {
 	bytes   int                 // approximate memory
 }
 
-// targets has the passing instances that can give a record of each type. Both a and aaaa have those
+// targets has the usable instances that can give a record of each type. Both a and aaaa have those
 // with a host name.
 type targets struct{ srv, a, aaaa pool }
 
@@ -62,16 +62,26 @@ func (s *Server) indexOf(ctx context.Context, v *fsm.View, service string) (x *i
 
 func newIndex(list []discovery.Instance) *index {
 	x := &index{byTag: map[string]*targets{}, parents: map[string]bool{}, bytes: 2 * tagBytes}
+	type candidate struct {
+		target *target
+		status discovery.Status
+	}
+
+	tagged := map[*targets][]candidate{}
 	for _, instance := range list {
 		t := targetOf(&instance)
 		x.bytes += targetBytes + len(t.host)
 
 		for _, tag := range append(instance.Tags, "") {
-			// A tag exists also while none of its instances is passing.
-			if all := x.addTag(strings.ToLower(tag)); instance.Status == discovery.Passing {
-				all.add(t)
-				x.bytes += placeBytes
-			}
+			all := x.addTag(strings.ToLower(tag)) // also if none of its instances is usable
+			tagged[all] = append(tagged[all], candidate{t, instance.Status})
+		}
+	}
+
+	for all, candidates := range tagged {
+		for _, c := range discovery.InUse(candidates, func(c candidate) discovery.Status { return c.status }) {
+			all.add(c.target)
+			x.bytes += placeBytes
 		}
 	}
 	return x

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -29,6 +30,17 @@ func (s Status) check() error {
 		return nil
 	}
 	return op.Errorf(op.BadRequest, "the status must be passing, warning or critical, not %.64q", string(s))
+}
+
+// InUse removes the instances that get no traffic from list. It keeps those that are Passing, or if
+// there are none, those with a Warning, so that a service that sheds load doesn't lose all at once.
+// Select by tags first. The libraries for Python and Node.js have a copy of this rule.
+func InUse[T any](list []T, status func(T) Status) []T {
+	best := Warning
+	if slices.ContainsFunc(list, func(x T) bool { return status(x) == Passing }) {
+		best = Passing
+	}
+	return slices.DeleteFunc(list, func(x T) bool { return status(x) != best })
 }
 
 func checkHealth(s Status, reason string) error {
