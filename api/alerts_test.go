@@ -100,6 +100,9 @@ func dashboardExpressions(t *testing.T, file string) (all []string) {
 	}
 	for _, p := range board.Panels {
 		for _, target := range p.Targets {
+			if strings.Count(target.Expr, `job="$job",namespace="$namespace"`) < len(metricName.FindAllString(target.Expr, -1)) {
+				t.Errorf("%s: %s mixes clusters; select each metric by job and namespace", file, target.Expr)
+			}
 			all = append(all, target.Expr)
 		}
 	}
@@ -113,7 +116,7 @@ func checkWithPromtool(t *testing.T, expressions []string) {
 	if err != nil {
 		t.Skip("promtool is not installed; it is part of Debian's package prometheus")
 	}
-	fill := strings.NewReplacer("$job", "coord", "$__rate_interval", "1m")
+	fill := strings.NewReplacer("$job", "coord", "$namespace", "", "$__rate_interval", "1m")
 	b := new(strings.Builder)
 	b.WriteString("groups:\n- name: dashboards\n  rules:\n")
 	for _, e := range expressions {

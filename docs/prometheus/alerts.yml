@@ -2,6 +2,7 @@
 # "coord manual runbooks" that says what it means and what to do. The annotation runbook has the command that prints this section.
 #
 # A cluster is the targets that differ only in the label instance. Rules therefore aggregate with "without", never with "by".
+# Drop the target labels that differ between members, such as zone; see "coord manual monitoring".
 #
 # If a member can judge a fact by itself, the alert follows its condition, and so agrees with coord doctor.
 groups:

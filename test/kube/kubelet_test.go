@@ -30,6 +30,7 @@ type worker struct {
 
 	// Only run uses these.
 	restarts int
+	lastExit int // code of the container before the latest restart
 	reported string
 }
 
@@ -115,6 +116,7 @@ func (w *worker) run() {
 			w.finish(code)
 			break
 		}
+		w.lastExit = p.cmd.ProcessState.ExitCode()
 		w.report("Running", "waiting", fields{"reason": "CrashLoopBackOff"})
 		w.restarts++
 		if !w.c.pause(backOff) {
@@ -294,6 +296,9 @@ func (w *worker) report(phase, state string, details fields) {
 	states[state] = details
 	condition := fields{"type": "Ready", "status": map[bool]string{true: "True", false: "False"}[ready], "lastTransitionTime": time.Now().Format(time.RFC3339)}
 	container := fields{"name": w.spec.Name, "image": w.spec.Image, "ready": ready, "restartCount": w.restarts, "state": states}
+	if w.lastExit != 0 {
+		container["lastState"] = fields{"terminated": fields{"exitCode": w.lastExit}}
+	}
 	status := fields{"phase": phase, "conditions": []fields{condition}, "containerStatuses": []fields{container}}
 	if w.c.request("PATCH", podPath(w.pod.Metadata)+"/status", fields{"metadata": fields{"uid": w.pod.Metadata.UID}, "status": status}) != "" {
 		w.reported = summary

@@ -211,6 +211,7 @@ func TestChart(t *testing.T) {
 	o.rolls("two pods that are deleted together", 2, func() { o.run("kubectl -n coord delete pod coord-0 coord-1; " + settled) })
 	o.rolls("from three to five", 0, func() { o.follow(chartPage, "From three to five") })
 	o.expect(inPod+"members ls", "5 voters, 5 up")
+	o.expect("! "+upgrade+"members=3", "members rm coord-3")
 	o.rolls("from five to three", 3, func() { o.follow(chartPage, "From five to three") })
 	o.expect(inPod+"members ls", "3 voters, 3 up")
 

@@ -103,10 +103,21 @@ func decode[T any](text string) (v T) {
 }
 
 func TestAlertRules(t *testing.T) {
-	type rules struct{ Groups []any }
-	got := decode[struct{ Spec rules }](objects(t, "--set", "monitoring.enabled=true")["PrometheusRule/coord"]).Spec
-	if want := decode[rules](string(must(os.ReadFile(root + "/docs/prometheus/alerts.yml")))); len(want.Groups) == 0 || !reflect.DeepEqual(got, want) {
-		t.Errorf("the PrometheusRule has %v; want the rules of docs/prometheus/alerts.yml", got)
+	type rules struct {
+		Groups []struct {
+			Name  string
+			Rules []map[string]any
+		}
+	}
+	got := decode[struct{ Spec rules }](objects(t, "--set", "monitoring.enabled=true", "-n", "prod")["PrometheusRule/coord"]).Spec
+	want := decode[rules](string(must(os.ReadFile(root + "/docs/prometheus/alerts.yml"))))
+	for _, group := range want.Groups {
+		for _, rule := range group.Rules {
+			rule["expr"] = "(" + rule["expr"].(string) + `) and on (namespace) label_replace(vector(1), "namespace", "prod", "", "")`
+		}
+	}
+	if len(want.Groups) == 0 || !reflect.DeepEqual(got, want) {
+		t.Errorf("the PrometheusRule has %v; want the rules of docs/prometheus/alerts.yml, limited to the namespace", got)
 	}
 }
 

@@ -55,7 +55,8 @@
 {{- end }}
 
 {{- /*
-The chart can't ask the cluster for its members, but a pod that is ready is one: the process of a removed member exits. Without a connection
+The chart can't ask the cluster for its members, and a pod that isn't ready may be a member that is down. So a pod counts as a member until
+its process exits with 65, as a removed member's does. A pod that was never added, or can't run, needs the annotation. Without a connection
 to Kubernetes, lookup finds nothing, and only the hooks of the pods protect the majority.
 */}}
 {{- $namespace := .Release.Namespace }}
@@ -66,20 +67,25 @@ to Kubernetes, lookup finds nothing, and only the hooks of the pods protect the 
 {{- fail "restore=true would stop members that serve. For a restore, set members=0 first; see `coord manual kubernetes restore`" }}
 {{- end }}
 {{- if and $members (lt $members $before) }}
-{{- $staying := 0 }}
-{{- $leaving := list }}
-{{- range $i := until $before }}
-{{- $pod := printf "coord-%d" $i }}
-{{- range dig "status" "conditions" list (lookup "v1" "Pod" $namespace $pod) }}
-{{- if not (and (eq .type "Ready") (eq .status "True")) }}
-{{- else if lt $i $members }}{{ $staying = add1 $staying }}
-{{- else }}{{ $leaving = prepend $leaving $pod }}
-{{- end }}
-{{- end }}
-{{- end }}
-{{- if and $leaving (le (mul 2 $staying) $before) }}
 {{- $steps := "" }}
-{{- range $leaving }}{{ $steps = printf "%s\n  kubectl -n %s exec coord-0 -- /coord members rm %s" $steps $namespace . }}{{ end }}
-{{- fail (printf "members=%d would leave %d of %d members running, which is no majority. Nothing was changed. Remove the members that are to go, wait until their pods aren't ready, and repeat this command:%s" $members $staying $before $steps) }}
+{{- range $i := untilStep $members $before 1 }}
+{{- $name := printf "coord-%d" $i }}
+{{- $pod := lookup "v1" "Pod" $namespace $name }}
+{{- $left := or (not $pod) (eq (dig "metadata" "annotations" "coord-member" "" $pod) "false") }}
+{{- range dig "status" "containerStatuses" list $pod }}
+{{- $code := dig "state" "terminated" "exitCode" (dig "lastState" "terminated" "exitCode" 0 .) . | int }}
+{{- if and (eq .name "coord") (eq $code 65) }}{{ $left = true }}{{ end }}
+{{- end }}
+{{- range dig "status" "conditions" list $pod }}
+{{- if and (eq .type "Ready") (eq .status "True") }}{{ $left = false }}{{ end }}
+{{- end }}
+{{- if not $left }}{{ $steps = printf "\n  kubectl -n %s exec coord-0 -- /coord members rm %s%s" $namespace $name $steps }}{{ end }}
+{{- end }}
+{{- if $steps }}
+{{- fail (printf `members=%d would delete pods whose members haven't been removed. Nothing was changed.
+To keep all %d pods, add --reset-then-reuse-values, or set members=%d.
+To scale down, remove these members, wait until they have exited, and repeat this command:%s
+If "coord members ls" already doesn't list one of them, mark its pod instead:
+  kubectl -n %s annotate pod NAME coord-member=false` $members $before $before $steps $namespace) }}
 {{- end }}
 {{- end }}
