@@ -34,7 +34,7 @@ func (s *server) limitMemory() (undo func()) {
 		s.Log.Info("memory budget", append(attrs, s.budget().Attrs()...)...)
 	}
 	if mapped := memory.MappingLimit(); mapped-unusedMappings < limit.Bytes {
-		s.Log.Warn("ulimit -d (LimitDATA) may crash the member, which can't keep a limit on mapped memory; replace it by MemoryMax or GOMEMLIMIT",
+		s.Log.Warn("the member may exceed ulimit -d (LimitDATA) and crash; limit its memory with MemoryMax or GOMEMLIMIT instead",
 			"ulimit", phrase.Mebibytes(mapped), "memory", phrase.Mebibytes(limit.Bytes), "from", limit.Source)
 	}
 	if chosen := debug.SetMemoryLimit(-1); chosen != budget.Unknown && chosen > limit.Bytes {

@@ -275,6 +275,6 @@ func (s *server) handOver(ctx context.Context, r *running) {
 	ctx, cancel := context.WithTimeout(ctx, s.Options.HandOverTimeout)
 	defer cancel()
 	if err := r.member.HandOver(ctx); err != nil {
-		s.Log.Warn("stopping as leader", "error", err)
+		s.Log.Warn("couldn't hand over leadership before stopping, so writes wait for an election", "error", err)
 	}
 }

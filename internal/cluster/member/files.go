@@ -123,7 +123,7 @@ func (m *Member) leave(ctx context.Context, failure error) error {
 	ctx, cancel := context.WithTimeout(ctx, m.electionTimeout())
 	defer cancel()
 	if err := m.HandOver(ctx); err != nil {
-		m.log.Warn("stopping as leader", "error", err)
+		m.log.Warn("couldn't hand over leadership before stopping, so writes wait for an election", "error", err)
 	}
 	return failure
 }

@@ -55,7 +55,7 @@ func (m *Member) createFirstAdmin(ctx context.Context, r *replica.Replica) error
 		switch err := r.Do(ctx, &op.Request{Op: o, Auth: []op.Identity{op.Super}}).Err; {
 		case err == nil:
 		case err.Code == op.NodeExists:
-			m.log.Warn("the administrator already has another token than that of admin-token-file", "account", firstAccount)
+			m.log.Warn("ignoring admin-token-file, because the administrator already has a different token", "account", firstAccount)
 		default:
 			return err
 		}

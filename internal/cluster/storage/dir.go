@@ -123,7 +123,7 @@ func prepareDir(fsys vfs.FS, dir string, log *slog.Logger) error {
 			if err := checkCopy(dir, i.Name, original, infos); err != nil {
 				return err
 			}
-			log.Warn("ignoring a file that another program has made of one of coord's: keep that program out of the data directory, and delete the file",
+			log.Warn("ignoring another program's copy of a data file: delete the copy, and keep that program out of the data directory",
 				"file", path.Join(dir, i.Name))
 			continue
 		}

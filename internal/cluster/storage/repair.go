@@ -62,7 +62,7 @@ func (s *Store) Repair() Loss {
 	}
 	if err == nil && failed != nil {
 		s.failed.CompareAndSwap(failed, nil)
-		s.log.Warn("replaced the open files after a failed write, and takes writes again: check the disk", "error", *failed)
+		s.log.Warn("a write to the disk has failed; the member has replaced its open files, and accepts writes again: check the disk", "error", *failed)
 		s.noteRepair(s.dir, *failed)
 	}
 	if s.check() == nil {

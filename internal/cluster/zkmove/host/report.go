@@ -114,7 +114,7 @@ func (h *Host) Report(ctx context.Context) (plan.Report, error) {
 		}
 	}
 	if err != nil {
-		fmt.Fprintf(&h.Text, "warning: the files on %s don't count: %v\n", h.Name, err)
+		fmt.Fprintf(&h.Text, "warning: ignoring the files on %s: %v\n", h.Name, err)
 	}
 	return r, nil
 }
