@@ -101,6 +101,8 @@ type Config struct {
 
 	// Settings are the member's options, for /v1/cluster/config.
 	Settings []Setting
+	// Networked says that the member listens for clients on an address other than loopback.
+	Networked bool
 	// Examine updates those conditions of the member that it checks only now and then. It is called for /v1/cluster/vitals
 	// and /v1/cluster/may-stop, and may be nil.
 	Examine func(context.Context)

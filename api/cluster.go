@@ -28,6 +28,16 @@ func status[Out any](r spec.Route[spec.None, Out], f func(*op.Status) (*Out, err
 	})
 }
 
+func (c *call) showCluster(*spec.None) error {
+	out, err := handler.ShowCluster(new(c.s.backend.Status()))
+	if err != nil {
+		return err
+	}
+	out.Networked = c.s.networked
+	c.respondJSON(spec.ShowCluster.Status, out)
+	return nil
+}
+
 // quorumWait is how long showHealth waits by default for a linearizable read, which proves that there is a quorum. An election
 // takes about a second.
 const quorumWait = 3 * time.Second

@@ -43,20 +43,21 @@ type Server struct {
 
 	development, noFastPath bool // see Config
 
-	version  string
-	platform platform.Platform
-	servedBy []string // the member's name, as the value of a header
-	origins  *http.CrossOriginProtection
-	pages    map[string]bool // origins whose pages may call the API
-	routes   map[*spec.Info]*route
-	console  map[string]*router.Route // by path
-	conns    connCounts
-	shared   sharedBodies
-	tags     frontend.DirCache[*serviceTags]
-	idle     handler.Idle
-	builds   chan struct{} // has a place for each large response that is being built
-	settings []Setting
-	examine  func(context.Context)
+	version   string
+	platform  platform.Platform
+	servedBy  []string // the member's name, as the value of a header
+	origins   *http.CrossOriginProtection
+	pages     map[string]bool // origins whose pages may call the API
+	routes    map[*spec.Info]*route
+	console   map[string]*router.Route // by path
+	conns     connCounts
+	shared    sharedBodies
+	tags      frontend.DirCache[*serviceTags]
+	idle      handler.Idle
+	builds    chan struct{} // has a place for each large response that is being built
+	settings  []Setting
+	networked bool
+	examine   func(context.Context)
 
 	ids    string // prefix of this server's request ids
 	lastID atomic.Uint64
@@ -79,7 +80,7 @@ func New(c Config) (*Server, error) {
 		guard: c.Guard, frontend: c.Guard.Frontend(), audit: c.Guard.Audit(),
 		version: c.Version, platform: c.Platform, servedBy: []string{c.Name}, settings: c.Settings, examine: c.Examine,
 		origins: http.NewCrossOriginProtection(), pages: map[string]bool{}, ids: rand.Text()[:8],
-		development: c.Development, noFastPath: c.NoFastPath, builds: make(chan struct{}, maxBuilds()),
+		networked: c.Networked, development: c.Development, noFastPath: c.NoFastPath, builds: make(chan struct{}, maxBuilds()),
 	}
 	s.tags.Events = s.backend
 	s.vitals = &vitals.Recorder{Member: s.backend, Metrics: s.metrics, Now: s.now, Renamed: s.guard.Renamed, Use: s.guard.Use}

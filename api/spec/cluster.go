@@ -94,6 +94,8 @@ type Status struct {
 	Name    string `json:"name"`
 	Boot    uint64 `json:"boot" doc:"how often this member has started"`
 
+	Networked bool `json:"networked,omitempty" doc:"it listens for clients on an address other than loopback"`
+
 	Ready  bool        `json:"ready" doc:"it serves requests"`
 	Reason string      `json:"reason,omitempty" doc:"why it isn't ready, or what is wrong although it is"`
 	Code   health.Code `json:"readiness,omitempty" enum:"ok,limited,stale,not_ready" doc:"limited: ready, but refuses some requests; stale: not ready, but serves eventual reads"`

@@ -72,9 +72,9 @@ func TestRegisterDrain(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	r := c.talking("service", "register", "web", "--port", "80", "--drain", "1h", "--", "sh", "-c", "trap 'exit 5' TERM; "+holding)
-	for warned, held := false, false; !warned || !held; {
+	for registered, held := false, false; !registered || !held; {
 		line := r.line()
-		warned = warned || strings.Contains(line, "other machines can't reach it there")
+		registered = registered || strings.Contains(line, "is registered at")
 		held = held || line == "held"
 	}
 	r.cmd.Process.Signal(syscall.SIGTERM)
