@@ -60,11 +60,10 @@ func TestGuardsByStateVersion(t *testing.T) {
 		return `{"ops":[{"op":"create","replace":true,"path":"` + path + `",` + fields + `}]}`
 	}
 	tests := []struct{ method, url, body, at7, at8 string }{
-		// Programs for release 0.7 rely on replace to set a node of any kind.
-		{"POST", "/v1/txn", replace("/plain", `"kind":"ttl","ttl":"1h"`), "", ""},
-		{"POST", "/v1/txn", replace("/plain", `"kind":"ephemeral"`), "", ""},
-		{"POST", "/v1/txn", replace("/plain", `"kind":"container"`), "", ""},
-		{"POST", "/v1/txn", replace("/beat", `"kind":"ttl","ttl":"2h"`), "", ""},
+		{"POST", "/v1/txn", replace("/plain", `"kind":"ttl","ttl":"1h"`), "node_exists", "node_exists"},
+		{"POST", "/v1/txn", replace("/plain", `"kind":"ephemeral"`), "node_exists", "node_exists"},
+		{"POST", "/v1/txn", replace("/plain", `"kind":"container"`), "node_exists", "node_exists"},
+		{"POST", "/v1/txn", replace("/beat", `"kind":"ttl","ttl":"2h"`), "node_exists", "node_exists"},
 		{"POST", "/v1/txn", replace("/own", `"kind":"ephemeral"`), "", ""},
 
 		{"POST", "/v1/txn", `{"checks":[{"path":"/fixed","if_match":"999.0"}]}`, "", "bad_version"},

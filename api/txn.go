@@ -1,13 +1,16 @@
 package api
 
 import (
+	"errors"
 	"net/http"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/internal/protocol/encode"
+	"github.com/coord-kv/coord/internal/protocol/errcode"
 )
 
 // runTxn executes "ops" if all "checks" succeed, otherwise "else". If one operation fails, none has an effect.
@@ -28,6 +31,10 @@ func (c *call) runTxn(in *spec.Txn) error {
 
 	res, err := c.do(t)
 	if err != nil {
+		if p, ok := errors.AsType[*problem.Error](err); ok {
+			p.What = new(*p.What) // the state may have the original, for retries
+			errcode.ExplainMismatch(p.What, t)
+		}
 		return err
 	}
 

@@ -295,10 +295,10 @@ func TestWatch(t *testing.T) {
 			opts []coord.WatchOption
 			want []string
 		}{
-			{nil, []string{"changed /w", "changed /w 3"}},
-			{[]coord.WatchOption{coord.WithChildren()}, []string{"changed /w", "created /w/a 2 …", "changed /w 3"}},
+			{nil, []string{"changed /w 3", "changed /w 3"}},
+			{[]coord.WatchOption{coord.WithChildren()}, []string{"changed /w 3", "created /w/a 2 …", "changed /w 3"}},
 			{[]coord.WatchOption{coord.Recursive()}, []string{
-				"changed /w", "created /w/a 2 …", "created /w/a/b …", "changed /w 3", "deleted /w/a/b",
+				"changed /w 3", "created /w/a 2 …", "created /w/a/b …", "changed /w 3", "deleted /w/a/b",
 			}},
 		} {
 			got := take(t, c, "/w", len(test.want), append(test.opts, coord.Since(start))...)

@@ -47,6 +47,14 @@ type writing struct {
 	err       error // of an invalid option
 }
 
+// creation returns the operation that creates a node with these options.
+func (w *writing) creation(path string, data []byte) *op.Create {
+	o := w.create
+	o.Path, o.Data = path, data
+	o.Match = o.Replace && (o.Kind != op.Persistent || o.ACL != nil)
+	return &o
+}
+
 type watching struct {
 	want      frame.Watch
 	bookmarks bool
@@ -189,9 +197,9 @@ func Container() CreateOption { return createOption(func(w *writing) { w.create.
 // Parents creates missing parents, without data.
 func Parents() CreateOption { return createOption(func(w *writing) { w.create.Parents = true }) }
 
-// OrSet sets the data of the node if it already exists, instead of failing with ErrNodeExists. The node then keeps its
-// kind, TTL and access control list, whatever the other options are. So a persistent node never
-// expires even with TTL; the returned Stat shows its kind. OrSet can't be combined with Sequence.
+// OrSet sets the data of the node if it already exists. The error is still ErrNodeExists if the
+// node differs from what Ephemeral, Container, TTL or WithACL ask for. With Ephemeral, it must also
+// belong to this session. OrSet can't be combined with Sequence.
 func OrSet() CreateOption { return createOption(func(w *writing) { w.create.Replace = true }) }
 
 // WithACL sets the access control list of the node. By default, every client has all permissions.

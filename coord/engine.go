@@ -181,9 +181,13 @@ func (e *engine) knowCluster(w *frame.Welcome) {
 	if before == 0 || before == w.Cluster {
 		return
 	}
-	e.cfg.log.Warn("another cluster is there than before", "cluster", w.Cluster, "before", before)
+	e.cfg.log.Warn("the endpoints now belong to another cluster", "cluster", w.Cluster, "before", before)
 	e.seen = 0
-	e.p.end(&Error{Code: op.ClusterChanged, Detail: "at these endpoints there is another cluster than before"})
+	e.p.end(otherCluster())
+}
+
+func otherCluster() *Error {
+	return &Error{Code: op.ClusterChanged, Detail: "the endpoints now belong to another cluster"}
 }
 
 // serve uses a connection until it breaks.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -44,6 +45,7 @@ func (e *engine) do(ctx context.Context, c *call) answer {
 	e.cfg.counters.count(c.o.Verb(), a.err, time.Since(began))
 	if err, ok := errors.AsType[*Error](a.err); ok {
 		err.Path = cmp.Or(err.Path, pathOf(c.o))
+		errcode.ExplainMismatch(err, c.o)
 	}
 	return a
 }

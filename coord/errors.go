@@ -77,7 +77,7 @@ func interrupt(path string, unknown bool, why, trouble error) error {
 	if unknown {
 		e.Code = op.OutcomeUnknown
 		e.Outcome = Unknown
-		e.Detail = fmt.Sprintf("no response before it ended: %v", why)
+		e.Detail = fmt.Sprintf("no response: %v", why)
 	}
 	if lost := (*Error)(nil); errors.As(why, &lost) && (lost.Code == op.SessionExpired || lost.Code == op.ClusterChanged) {
 		e.Code = lost.Code

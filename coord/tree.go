@@ -40,8 +40,13 @@ func (t tree) Exists(ctx context.Context, path string, opts ...ReadOption) (*Sta
 // returns the position of that state. A read with AtLeast this position sees all those writes, at any member and at any
 // consistency level. Other processes can use the position too, unlike with ZooKeeper's sync.
 func (t tree) Sync(ctx context.Context) (Zxid, error) {
+	return t.position(ctx, op.Root, op.ReadOptions{Level: op.Linearizable})
+}
+
+// position returns the position of the state in which a read of path is answered.
+func (t tree) position(ctx context.Context, path string, o op.ReadOptions) (Zxid, error) {
 	var info ReadInfo
-	_, err := t.Exists(ctx, op.Root, Linearizable(), Info(&info))
+	_, err := t.read(ctx, &op.Exists{Path: path}, &reading{ReadOptions: o, info: &info})
 	if e, ok := errors.AsType[*Error](err); ok && e.Code == op.Denied && e.Outcome == Decided { // decided in that state
 		return e.Zxid, nil
 	}
@@ -143,12 +148,11 @@ func (t tree) Create(ctx context.Context, path string, data []byte, opts ...Crea
 	for _, o := range opts {
 		o.applyCreate(&w)
 	}
-	create := w.create
-	create.Path, create.Data = path, data
+	create := w.creation(path, data)
 	if create.Kind == op.Ephemeral && t.e.open == nil {
 		return nil, &Error{Code: op.BadRequest, Path: path, Detail: needsSession}
 	}
-	return t.written(ctx, &create, &w, data)
+	return t.written(ctx, create, &w, data)
 }
 
 const needsSession = "an ephemeral node belongs to a session: create it through a Session"
@@ -254,9 +258,12 @@ func (t tree) Zxid() Zxid {
 	return t.e.seen
 }
 
-// Watch yields every change of a node after the watch began, exactly once and in order, even if the connection or the
+// Watch yields every change of a node after the call, exactly once and in order, even if the connection or the
 // member changes. The node doesn't have to exist. With WithChildren or Recursive, Watch also yields changes of nodes
 // below it.
+//
+// Without Since or WithInitial, the call waits for a member like a read, to get the position at
+// which the watch begins. So no change is lost between a later read and the start of the loop.
 //
 // Watch ends when the loop ends, or with an error, such as the error of ctx or the reason why the Client or the session
 // has ended. The error is ErrHistoryGone if changes may have been missed; its Oldest is then the oldest position at
@@ -273,9 +280,16 @@ func (t tree) Watch(ctx context.Context, path string, opts ...WatchOption) iter.
 	for _, o := range opts {
 		o.applyWatch(&w)
 	}
+	var cluster uint64 // to which the position belongs; 0 if the caller has chosen it
+	failure := op.CheckPath(path)
+	if failure == nil && w.want.Start == frame.FromNow {
+		w.want.Since, failure = t.position(ctx, path, w.want.Options)
+		w.want.Start, w.want.Options = frame.FromSince, op.ReadOptions{}
+		cluster = conn{t}.ClusterID()
+	}
 	return func(yield func(Event, error) bool) {
-		if err := op.CheckPath(path); err != nil {
-			yield(Event{}, err)
+		if failure != nil {
+			yield(Event{}, cmp.Or(ctx.Err(), failure))
 			return
 		}
 		policy := waitThenFail
@@ -284,21 +298,30 @@ func (t tree) Watch(ctx context.Context, path string, opts ...WatchOption) iter.
 		}
 		s := t.e.subscribe(w.want, policy, nil)
 		defer s.close()
+		if cluster != 0 && cluster != (conn{t}).ClusterID() { // a later change ends s
+			yield(Event{}, otherCluster())
+			return
+		}
+		values := newerValues{}
 		for {
 			it, err := s.next(ctx)
+			if err == nil {
+				err = values.collect(ctx, s, it)
+			}
 			if err = cmp.Or(ctx.Err(), err); err != nil { // the buffer of a slow loop may never be empty
 				yield(Event{}, err)
 				return
 			}
-			if !deliver(it, w.bookmarks, yield) {
+			if !deliver(it, values, w.bookmarks, yield) {
 				return
 			}
+			values.forget(it.pos)
 		}
 	}
 }
 
 // deliver yields the events of one item. It returns false if the loop has ended.
-func deliver(it item, bookmarks bool, yield func(Event, error) bool) bool {
+func deliver(it item, values newerValues, bookmarks bool, yield func(Event, error) bool) bool {
 	for i := range it.nodes {
 		n := &it.nodes[i]
 		ev := Event{
@@ -315,6 +338,7 @@ func deliver(it item, bookmarks bool, yield func(Event, error) bool) bool {
 			Type: EventType(f.Type), Path: f.Path, Zxid: f.Zxid, Kind: f.Event.Kind, Version: f.Version, Data: f.Data,
 			HasData: f.HasData, More: i+1 < len(it.events) && it.events[i+1].Zxid == f.Zxid,
 		}
+		values.fill(&ev)
 		if !yield(ev, nil) {
 			return false
 		}

@@ -99,9 +99,7 @@ func (x *Txn) Create(path string, data []byte, opts ...CreateOption) *Txn {
 		o.applyCreate(&w)
 	}
 	x.guard(&w)
-	create := w.create
-	create.Path, create.Data = path, slices.Clone(data)
-	return x.add(&create)
+	return x.add(w.creation(path, slices.Clone(data)))
 }
 
 // Set adds an operation that replaces the data of a node.

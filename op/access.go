@@ -38,7 +38,7 @@ func (t Token) ValidAt(now Time) bool { return t.Expires == 0 || now < t.Expires
 // SetAccount creates an account, or changes its rate.
 type SetAccount struct {
 	Name string
-	Rate int32 // writes a second at each member; 0 for no limit
+	Rate int32 // writes a second at each member; 0 for no limit; from state version 12 on, negative to keep it
 }
 
 // LimitAccount changes the limits of an existing account. 0 removes a limit, and a negative number

@@ -48,7 +48,7 @@ var (
 	})
 	PutAccount = newRoute[AccountSettings, Account](Info{
 		Method: "PUT", Path: "/v1/accounts/{id}", ID: "putAccount", Needs: Administrator, Headers: administering,
-		Summary: "Create an account, or set its rate", Detail: "A new account has no tokens and no permissions. An existing one keeps its other limits.", Answer: "The account.",
+		Summary: "Create an account, or set its rate", Detail: "A new account has no tokens and no permissions. An existing one keeps the limits that the request leaves out.", Answer: "The account.",
 	})
 	LimitAccount = newRoute[AccountLimits, Account](Info{
 		Method: "PATCH", Path: "/v1/accounts/{id}", ID: "limitAccount", Needs: Administrator, Headers: administering,
@@ -149,7 +149,7 @@ type AccountName struct {
 // AccountSettings has the parameters of PutAccount.
 type AccountSettings struct {
 	AccountName
-	Rate int `json:"rate" min:"0" max:"10000000" doc:"writes a second at each member; 0 for no limit"`
+	Rate *int64 `json:"rate" min:"0" max:"10000000" doc:"writes a second at each member; 0 for no limit"`
 }
 
 // AccountLimits has the parameters of LimitAccount.

@@ -92,14 +92,15 @@ type CreateOp struct {
 	TTL      time.Duration `json:"ttl" doc:"time to live, for the kinds ttl and ephemeral"`
 	ACL      ACL           `json:"acl" doc:"the access control list"`
 	Parents  bool          `json:"parents" doc:"create missing parents"`
-	Replace  bool          `json:"replace" doc:"if the node exists, set only its data; it keeps its kind and time to live"`
+	Replace  bool          `json:"replace" doc:"if the node exists, set its data; the error is node_exists if it has another kind, ttl, acl or session than the operation names"`
 }
 
 // Op implements Operation.
 func (o *CreateOp) Op() op.Op {
+	acl := o.ACL.Entries()
 	return &op.Create{
-		Path: string(o.Path), Data: o.Data, Kind: o.Kind, Sequence: o.Sequence, TTL: o.TTL, ACL: o.ACL.Entries(),
-		Parents: o.Parents, Replace: o.Replace,
+		Path: string(o.Path), Data: o.Data, Kind: o.Kind, Sequence: o.Sequence, TTL: o.TTL, ACL: acl,
+		Parents: o.Parents, Replace: o.Replace, Match: o.Replace && (o.Kind != op.Persistent || acl != nil),
 	}
 }
 

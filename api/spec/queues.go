@@ -18,7 +18,7 @@ var (
 	})
 	ConfigureQueue = newRoute[QueueLimits, QueueConfig](Info{
 		Method: "PUT", Path: "/v1/queues/{id}", ID: "configureQueue", Headers: Writing,
-		Summary: "Set the limits of a queue", Answer: "The new limits.",
+		Summary: "Set the limits of a queue", Detail: "The limits that the request leaves out stay.", Answer: "The new limits.",
 	})
 	DeleteQueue = newRoute[Named, DeletedName](Info{
 		Method: "DELETE", Path: "/v1/queues/{id}", ID: "deleteQueue", Headers: WritingOnce,
@@ -106,10 +106,10 @@ type Queues struct {
 // QueueLimits has the parameters of ConfigureQueue.
 type QueueLimits struct {
 	Named
-	MaxItems    int64  `json:"max_items" min:"1" max:"1000000" default:"10000" doc:"maximum number of items (default: 10000)"`
-	MaxBytes    int64  `json:"max_bytes" min:"1" max:"1073741824" default:"67108864" doc:"maximum size of all items together (default: 64 MiB)"`
-	MaxAttempts int64  `json:"max_attempts" min:"1" max:"1000000" default:"5" doc:"how often an item is received without being acknowledged before it is set aside (default: 5)"`
-	RetryDelay  string `json:"retry_delay" doc:"how long an item waits after its first failed attempt or lost consumer, up to 24h; it doubles with each further one, up to 10m; 0s for no delay (default: 1s)"`
+	MaxItems    int64  `json:"max_items" min:"1" max:"1000000" doc:"maximum number of items (a new queue: 10000)"`
+	MaxBytes    int64  `json:"max_bytes" min:"1" max:"1073741824" doc:"maximum size of all items together (a new queue: 64 MiB)"`
+	MaxAttempts int64  `json:"max_attempts" min:"1" max:"1000000" doc:"how often an item is received without being acknowledged before it is set aside (a new queue: 5)"`
+	RetryDelay  string `json:"retry_delay" doc:"how long an item waits after its first failed attempt or lost consumer, up to 24h; it doubles with each further one, up to 10m; 0s for no delay (a new queue: 1s)"`
 }
 
 // PageNamed has the parameters of a listing of something that has a name.

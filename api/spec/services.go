@@ -33,7 +33,8 @@ var (
 		Summary: "Register an instance, or change one of the same session",
 		Detail: "The instance lives as long as the session of `Coord-Session`. Without one, `ttl` makes a lease for it, whose ID and secret " +
 			"are in the response. Keep it alive at the URL in `renew`, and change the instance with the lease as " +
-			"`Coord-Session`. With an `Idempotency-Key`, a retry finds the same lease. With `hold`, the instance lives as long as the connection.",
+			"`Coord-Session`. With an `Idempotency-Key`, a retry finds the same lease. With `hold`, the instance lives as long as the connection. " +
+			"A change keeps the `tags`, `meta` and `status` that the request leaves out. `[]` and `{}` empty the first two.",
 		Answer: "The instance was registered before, and has changed.",
 		Also:   Response{Status: 201, Answer: "The instance is new.", Out: Instance{}}, Location: true, Event: "registered",
 	})
@@ -98,7 +99,7 @@ type Registration struct {
 	Port    int               `json:"port" in:"body" required:"true" min:"1" max:"65535" doc:"port number"`
 	Tags    []string          `json:"tags" in:"body" doc:"up to 32 tags"`
 	Meta    map[string]string `json:"meta" in:"body" doc:"up to 32 values; an instance has up to 8 KiB"`
-	Status  string            `json:"status" in:"body" schema:"InstanceStatus" doc:"passing (the default), warning or critical"`
+	Status  string            `json:"status" in:"body" schema:"InstanceStatus" doc:"passing, warning or critical (a new instance: passing)"`
 	Reason  string            `json:"reason" in:"body" max:"256" doc:"reason for the status, on one line"`
 	TTL     time.Duration     `json:"ttl" in:"body" only:"http" doc:"timeout of the lease that is made for the instance"`
 	Secret  string            `json:"secret" in:"body" only:"http" doc:"secret of that lease: 16 random bytes as base64url without padding (default: one of the server)"`

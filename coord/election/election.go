@@ -177,7 +177,7 @@ const minTermInterval = time.Second
 // pauseAfter follows a step-down from a term.
 func (e *Election) pauseAfter(ctx context.Context, began time.Time) {
 	if ctx.Err() == nil {
-		recipe.Log(e.s.Conn()).Warn("campaigning again after Resign; a function that should run only once must not call it",
+		recipe.Log(e.s.Conn()).Warn("campaigning again after Resign; to stop instead, return without calling Resign",
 			"election", e.c.Name)
 	}
 

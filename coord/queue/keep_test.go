@@ -131,7 +131,7 @@ func TestOverdueJob(t *testing.T) {
 			t.Helper()
 			clustertest.Must(q.Push(ctx, []byte(data)))
 			time.Sleep(time.Minute)
-			want.Limits = queue.Limits{Items: 10_000, Bytes: 64 << 20, Attempts: 1}
+			want.Limits = queue.Limits{Items: 10_000, Bytes: 64 << 20, Attempts: 1, RetryDelay: time.Second}
 			if got := clustertest.Must(q.Info(ctx)); got != want || !errors.Is(*gap.Load(), wantGap) {
 				t.Errorf("%s: Info = %+v, gap %v; want %+v, gap %v", what, got, *gap.Load(), want, wantGap)
 			}
@@ -262,13 +262,14 @@ func TestKeyOfNextHolder(t *testing.T) {
 	})
 }
 
-// TestZeroLimits: in each field, 0 is the default.
+// TestZeroLimits: in each field, 0 keeps the limit, which is the default in a new queue.
 func TestZeroLimits(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {
 		q := queue.New(w.Client, "jobs")
-		err := q.Configure(w.Context(), queue.Limits{})
-		if got := clustertest.Must(q.Info(w.Context())).Limits; err != nil || got != (queue.Limits{Items: 10_000, Bytes: 64 << 20}) {
-			t.Errorf("%+v, %v", got, err)
+		err := errors.Join(q.Configure(w.Context(), queue.Limits{Items: 7}), q.Configure(w.Context(), queue.Limits{}))
+		want := queue.Limits{Items: 7, Bytes: 64 << 20, Attempts: 5, RetryDelay: time.Second}
+		if got := clustertest.Must(q.Info(w.Context())).Limits; err != nil || got != want {
+			t.Errorf("the limits are %+v, with the error %v; want %+v", got, err, want)
 		}
 	})
 }

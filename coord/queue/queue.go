@@ -412,7 +412,7 @@ func (q *Queue) Cancel(ctx context.Context, id string) error {
 	return q.q.Cancel(ctx, id)
 }
 
-// Limits are the limits of a queue. In each field, 0 means the default. Items that consumers have count as well.
+// Limits are the limits of a queue. Items that consumers have count as well.
 type Limits struct {
 	Items int64 // 1 to 1,000,000; default: 10,000
 	Bytes int64 // total size of the data, 1 to 1 GiB; default: 64 MiB
@@ -427,14 +427,13 @@ type Limits struct {
 // NoRetryDelay as Limits.RetryDelay makes an item available at once after a failure.
 const NoRetryDelay time.Duration = queue.NoRetryDelay
 
-// Configure sets the limits, and creates the queue if it doesn't exist. Items that exceed the new limits stay.
+// Configure sets the limits that aren't 0, and keeps the others. It creates the queue if it doesn't
+// exist. Items that exceed the new limits stay.
 func (q *Queue) Configure(ctx context.Context, l Limits) error {
 	if q.err != nil {
 		return q.err
 	}
-	return q.q.Configure(ctx, queue.Limits{
-		Items: cmp.Or(l.Items, queue.DefaultItems), Bytes: cmp.Or(l.Bytes, queue.DefaultBytes), Attempts: l.Attempts, RetryDelay: l.RetryDelay,
-	})
+	return q.q.Configure(ctx, queue.Limits(l))
 }
 
 // Info describes a queue.
@@ -452,10 +451,11 @@ func (q *Queue) Info(ctx context.Context) (Info, error) {
 		return Info{}, q.err
 	}
 	i, err := q.q.Info(ctx, op.ReadOptions{Level: op.Linearizable})
-	if i.Attempts == queue.DefaultAttempts {
-		i.Attempts = 0
+	if err != nil {
+		return Info{}, err
 	}
-	return Info{Limits{i.Items, i.Bytes, i.Attempts, i.RetryDelay}, i.Len, i.Claimed, i.Failed, i.Delayed}, err
+	i.RetryDelay = cmp.Or(i.RetryDelay, queue.DefaultRetryDelay) // so that Configure can restore it
+	return Info{Limits(i.Limits), i.Len, i.Claimed, i.Failed, i.Delayed}, nil
 }
 
 // Delete deletes the queue with all items. The error is coord.ErrNoNode if the queue doesn't exist, or

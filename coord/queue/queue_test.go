@@ -152,7 +152,7 @@ func TestLimits(t *testing.T) {
 		if want := []string{"b 99 true <nil>", "a 0 false <nil>"}; !slices.Equal(all, want) {
 			t.Errorf("%v", all)
 		}
-		if i := clustertest.Must(q.Info(ctx)); i != (queue.Info{Limits: queue.Limits{Items: 2, Bytes: 100}, Len: 2, Received: 1}) {
+		if i := clustertest.Must(q.Info(ctx)); i != (queue.Info{Limits: queue.Limits{Items: 2, Bytes: 100, Attempts: 5, RetryDelay: time.Second}, Len: 2, Received: 1}) {
 			t.Errorf("%+v", i)
 		}
 		if _, err := queue.New(w.Client, "a/b").Push(ctx, nil); !errors.Is(err, coord.ErrBadPath) {

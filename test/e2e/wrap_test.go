@@ -517,7 +517,7 @@ func TestInterruptedInOutage(t *testing.T) {
 	waiter.cmd.Process.Signal(syscall.SIGTERM)
 	holder.cmd.Process.Signal(syscall.SIGINT)
 	waiter.says(143, "gave up waiting")
-	holder.says(130, "isn't confirmed")
+	holder.says(130, "couldn't confirm the release")
 }
 
 // TestWorkerReportsLoss: a worker warns of a lost item also with -q.

@@ -131,9 +131,8 @@ func goWrites(t *testing.T) (all []write) {
 
 func (x goCall) write(name string, inSession bool) write {
 	except := []string{
-		"version empty",          // a number can't be empty
-		"key empty",              // programs pass an optional key in this way
-		"ttl stale", "ttl raced", // OrSet promises that an existing node keeps its kind
+		"version empty", // a number can't be empty
+		"key empty",     // programs pass an optional key in this way
 	}
 	if strings.HasPrefix(name, "config.") {
 		except = append(except, "etag of a later node") // IfUnchanged means unchanged since a zxid

@@ -11,7 +11,7 @@ import { Transport } from "./transport.js";
 import { Turns } from "./turns.js";
 import { allow, checkTime, decodeData, demand, duration, eager } from "./values.js";
 import { encodeData, escapeName, escapePath, milliseconds } from "./values.js";
-import { onlySignal, toBuffer, toJson, tolerate, url } from "./values.js";
+import { noOptions, onlySignal, toBuffer, toJson, url } from "./values.js";
 import { liveConfig, watch } from "./watch.js";
 import { DATA_ROUTE, Writer } from "./writer.js";
 
@@ -40,14 +40,15 @@ export class Client {
   /** @param {Options | URL} options @param {unknown} [misplaced] */
   constructor(options = {}, misplaced = undefined) {
     if (options instanceof URL) options = { endpoints: options };
-    tolerate("the second argument of Client", misplaced);
+    noOptions("the options of Client must be in its first argument", misplaced);
     this.#transport = new Transport(new Settings(options));
     this.#writer = new Writer(this.#transport);
     this.#spares = new SpareLeases(this.#transport.root);
   }
 
   /** @type {Api["close"]} */
-  async close() {
+  async close(misplaced = undefined) {
+    noOptions("close must be called without options", misplaced);
     this.#closing = true;
     const draining = [...this.#intake].map((holder) => holder.drain()).filter(Boolean);
 
@@ -59,13 +60,13 @@ export class Client {
 
   /** @type {Api["get"]} */
   async get(path, options = {}) {
-    const found = await this.#read(node(path), onlySignal("get", options), "no_node");
+    const found = await this.#read(node(path), onlySignal(options), "no_node");
     return found && { path, data: decodeData(found).data, etag: found.stat.etag };
   }
 
   /** @type {Api["children"]} */
   async children(path, options = {}) {
-    const signal = onlySignal("children", options);
+    const signal = onlySignal(options);
     const names = [];
     let page = /** @type {Json} */ ({ next: null });
     while ("next" in page) {
@@ -179,14 +180,14 @@ export class Client {
   /** @type {Api["leader"]} */
   async leader(name, options = {}) {
     const target = `/v1/elections/${escapeName(name)}`;
-    const it = (await this.#read(target, onlySignal("leader", options), "no_lock"))?.leader;
+    const it = (await this.#read(target, onlySignal(options), "no_lock"))?.leader;
     return it ? { candidate: it.candidate, value: it.value ?? "", token: BigInt(it.term) } : null;
   }
 
   /** @type {Api["register"]} */
   async register(service, instance, misplaced = undefined) {
     allow(instance, "id", "address", "port", "tags", "meta", "signal");
-    tolerate("the third argument of register", misplaced);
+    noOptions("the options of register must be in its second argument", misplaced);
     const { id, signal, ...fields } = instance;
     demand(id, "an instance needs an id", id);
     const target = `/v1/services/${escapeName(service)}/instances/${escapeName(id)}`;

@@ -2,9 +2,9 @@
 import { inspect, isDeepStrictEqual } from "node:util";
 import { CoordError, ours, temporary } from "./errors.js";
 import { Backoff, Scope } from "./scope.js";
-import { decodeData, url, watches } from "./values.js";
+import { decodeData, escapePath, url, watches } from "./values.js";
 
-/** @import { Transport } from "./transport.js" */
+/** @import { Request, Transport } from "./transport.js" */
 /** @import { Json } from "./values.js" */
 
 const POLL = 10_000; // a frozen member delays a change by as much
@@ -15,13 +15,42 @@ function poll(target, since) {
 }
 
 /**
+ * Members keep no old values, so the event of a node that has changed again has no data. It gets
+ * the newest value here.
+ * @param {Transport} transport @param {Scope} scope @param {Request} request
+ */
+async function fetchEvents(transport, scope, request) {
+  const response = await transport.call(scope, request);
+  const all = /** @type {Json[]} */ (response.events).map(decodeData);
+  const lacksData = (/** @type {Json} */ event) => !event.data && event.type !== "deleted";
+
+  const newest = new Map(all.map((event) => [event.path, event]));
+  for (const { path } of [...newest.values()].filter(lacksData)) {
+    try {
+      const read = { method: "GET", target: `/v1/nodes${escapePath(path)}` };
+      const { data, stat } = decodeData(await transport.call(scope, read));
+      newest.set(path, { data, zxid: stat.mzxid, version: stat.version });
+    } catch (error) {
+      if (!["no_node", "denied"].includes(ours(error).code)) throw error;
+    }
+  }
+
+  const events = all.map((event) => {
+    const { data = null, zxid, version } = (lacksData(event) && newest.get(event.path)) || event;
+    const newer = data !== null && (BigInt(zxid) > BigInt(event.zxid) || version !== event.version);
+    return { type: event.type, path: event.path, data, zxid: BigInt(event.zxid), newer };
+  });
+  return { events, next: response.next };
+}
+
+/**
  * @param {Transport} transport @param {string} what @param {string} target
  * @param {AbortSignal} [signal]
  */
 export async function watch(transport, what, target, signal) {
   const opening = new Scope(transport.root, signal);
-  const response = await transport
-    .call(opening, { method: "GET", target: url(target, { wait: "0s" }) })
+  const request = { method: "GET", target: url(target, { wait: "0s" }) };
+  const response = await fetchEvents(transport, opening, request)
     .catch((error) => (signal?.aborted ? { events: [] } : Promise.reject(error)))
     .finally(() => opening.close());
 
@@ -54,12 +83,13 @@ async function* events(transport, scope, what, target, response) {
   const backoff = new Backoff(scope, transport.settings.warn, what);
   try {
     while (!scope.cancelled) {
-      for (const { type, path, data = null, zxid } of response.events.splice(0).map(decodeData)) {
-        if (!scope.cancelled) yield { type, path, data, zxid: BigInt(zxid) };
+      for (const { data, ...event } of response.events.splice(0)) {
+        // Events may share a newer value, and the program may modify its Buffer.
+        if (!scope.cancelled) yield { ...event, data: data && Buffer.from(data) };
       }
 
       try {
-        response = await transport.call(scope, poll(target, response.next));
+        response = await fetchEvents(transport, scope, poll(target, response.next));
         backoff.reset();
       } catch (error) {
         if (!temporary.has(ours(error)) && !scope.cancelled) throw error;

@@ -352,7 +352,7 @@ test("a fenced write that is under way at the signal gets its response", async (
 });
 
 test("the function of a lock may return a watch", async () => {
-  const { client } = fake();
+  const { client } = fake((route) => (route === "GET /v1/watch/a" ? { events: [] } : undefined));
   const watch = await client.lock("a", () => client.watch("/a"));
   ok(Symbol.asyncIterator in watch);
 });

@@ -1,4 +1,4 @@
-import { deepEqual, equal, match, ok, rejects } from "node:assert/strict";
+import { deepEqual, equal, ok, rejects } from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { SILENCE, fake, sleep, time, timers } from "./fake.js";
@@ -138,27 +138,24 @@ test("a URL is an endpoint", async () => {
   }
 });
 
-test("an ignored option causes one warning, and there is a limit to them", async (t) => {
-  const { mock } = t.mock.method(process, "emitWarning", nothing);
-  const { client } = fake(() => ({ stat: {}, children: [] }));
+test("an option that a call doesn't have is refused before a request", async () => {
+  const { client, sent } = fake(() => ({ stat: {}, children: [] }));
+  for (const [mistake, message] of [
+    [() => client.children("/a", { recursive: true }), /signal, not 'recursive'/],
+    [() => client.get("/a", "utf8"), /must be an object/],
+    [() => client.leader("a", { signal: "x" }), /AbortSignal/],
+    [() => client.get("/a", AbortSignal.abort()), /\{ signal \}/],
+    [() => client.set("/a", "", AbortSignal.abort()), /\{ signal \}/],
+    [() => client.register("a", instance, { tags: [] }), /second argument/],
+    [() => client.close({ drainMs: 1 }), /without options/],
+    [async () => new Client(new URL("http://one:1"), { token: "x" }), /first argument/],
+  ]) {
+    await rejects(mistake, { name: "TypeError", message });
+  }
+  deepEqual(sent, []);
+
   await Promise.all(["/a", "/b"].map(client.get, client));
   await client.get("/a", null);
   await client.get("/a", { signal: undefined });
-  equal(mock.callCount(), 0);
-
-  for (const [mistake, text] of [
-    [() => client.children("/a", { recursive: true }), /children .*recursive/],
-    [() => client.leader("a", { signal: "x" }), /leader .*AbortSignal/],
-    [() => client.get("/a", AbortSignal.abort()), /\{ signal \}/],
-    [() => new Client(new URL("http://one:1"), { token: "x" }), /Client .*token/],
-  ]) {
-    mock.resetCalls();
-    await mistake();
-    await mistake();
-    equal(mock.callCount(), 1);
-    match(mock.calls[0].arguments[0], text);
-  }
-
-  for (let n = 0; n < 200; n++) await client.get("/a", { [`key${n}`]: 1 });
-  ok(mock.callCount() <= 100);
+  await client.close("SIGTERM");
 });

@@ -63,7 +63,8 @@ class Lease(Scope):
                 self._leave_to_expire(error)
                 return
             if error.code not in (*ENDED, "no_node"):
-                log.warning("coord: a job counts as unfinished: %s", error._summary)
+                text = "coord: couldn't report the end of a job, so it counts as unfinished: %s"
+                log.warning(text, error._summary)
 
         try:
             self._call(Request("DELETE", self.path), end)

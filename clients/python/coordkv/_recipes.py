@@ -239,7 +239,7 @@ def time_limit(item: Item, limit: float | None) -> Iterator[None]:
             item._loss.overdue = True
             item._loss.happen("timeout", reason)
 
-        text = "coord: %s: %s; its job must stop, and keeps the item until it has"
+        text = "coord: %s: %s; the job was told to stop, and keeps the item until it returns"
         log.warning(text, item._what, reason)
 
     timer = threading.Timer(limit, time_out)

@@ -23,12 +23,16 @@ class Node:
 
 @dataclass(frozen=True)
 class Event:
-    """A change. `data` is None if the node is deleted, or has already changed again."""
+    """A change. If the node has changed again, `data` is the newer value, and `newer` is true.
+
+    `data` is None only if the node is deleted or hidden, by this change or by a later one.
+    """
 
     type: str
     path: str
     data: bytes | None
     zxid: int
+    newer: bool = False
 
 
 @dataclass(frozen=True)

@@ -16,6 +16,15 @@ def poll(target: str, since: str | None) -> Request:
     return Request("GET", url(target, since=since), wait=POLL if since else 0)
 
 
+def complete(event: Json, newest: Json) -> Event:
+    kind, path, zxid = event["type"], event["path"], int(event["zxid"])
+    if "data" in event or kind == "deleted" or "data" not in newest:
+        return Event(kind, path, event.get("data"), zxid)
+
+    newer = int(newest["zxid"]) > zxid or newest["version"] != event["version"]
+    return Event(kind, path, newest["data"], zxid, newer)
+
+
 class Watch(Closing):
     """An iterator of changes, for one thread. It ends when it, or its client, is closed."""
 
@@ -27,9 +36,30 @@ class Watch(Closing):
 
     def _fetch(self, request: Request) -> None:
         response = self._transport.call(self._scope, request)
-        self._events: deque[Json] = deque(response["events"])
+        events = [decode_data(event) for event in response["events"]]
+        last = {event["path"]: event for event in events}
+        newest = {path: self._newest(event) for path, event in last.items()}
+        self._events = deque(complete(event, newest[event["path"]]) for event in events)
         self._since = response["next"]
         self._backoff.reset()
+
+    def _newest(self, event: Json) -> Json:
+        """Returns the data, zxid and version of the event's node, at the event or later.
+
+        Members keep no old values, so the event of a node that has changed again has no data.
+        """
+        if "data" in event or event["type"] == "deleted":
+            return event
+
+        request = Request("GET", f"/v1/nodes{escape_path(event['path'])}")
+        try:
+            node = decode_data(self._transport.call(self._scope, request))
+        except CoordError as error:
+            if error.code in ("no_node", "denied"):
+                return event
+            raise
+        stat = node["stat"]
+        return {"data": node["data"], "zxid": stat["mzxid"], "version": stat["version"]}
 
     def __iter__(self) -> Watch:
         return self
@@ -39,8 +69,7 @@ class Watch(Closing):
         if self._scope.cancelled.is_set():
             raise StopIteration
 
-        event = decode_data(self._events.popleft())
-        return Event(event["type"], event["path"], event.get("data"), int(event["zxid"]))
+        return self._events.popleft()
 
     def _ready(self) -> bool:
         return bool(self._events) or self._scope.cancelled.is_set()

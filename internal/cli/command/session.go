@@ -78,7 +78,7 @@ func (a *Invocation) parting(ctx context.Context) (context.Context, context.Canc
 // partingReason is Reason for a call with the context of parting.
 func partingReason(err error) string {
 	if errors.Is(err, context.Canceled) {
-		return "no member has answered, and an interrupted command doesn't wait"
+		return "interrupted before a member answered"
 	}
 	return Reason(err)
 }

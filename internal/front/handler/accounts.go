@@ -63,8 +63,14 @@ func ReadAccount(_ context.Context, x Request, in *spec.AccountName) (*spec.Acco
 // PutAccount answers spec.PutAccount.
 func PutAccount(ctx context.Context, x Request, in *spec.AccountSettings) (*spec.Account, error) {
 	account, _ := x.State().Access().Account(in.Account)
-	account.Name, account.Rate = in.Account, int32(in.Rate)
-	_, err := x.Do(ctx, &op.SetAccount{Name: account.Name, Rate: account.Rate})
+	account.Name = in.Account
+	set := &op.SetAccount{Name: account.Name, Rate: account.Rate}
+	if in.Rate != nil {
+		account.Rate, set.Rate = int32(*in.Rate), int32(*in.Rate)
+	} else if x.State().Level() >= stateversion.KeptSettings {
+		set.Rate = -1 // the rate that was read could undo a concurrent change
+	}
+	_, err := x.Do(ctx, set)
 	return newAccount(x, account), errcode.Explain(err, op.BadRequest, badName, in.Account)
 }
 

@@ -84,9 +84,10 @@ func configureQueue(ctx context.Context, _ Request, q *queue.Queue, in *spec.Que
 		}
 		l.RetryDelay = cmp.Or(d, queue.NoRetryDelay)
 	}
+	l, err := q.Change(ctx, l)
 	return &spec.QueueConfig{
 		Queue: in.Name, MaxItems: l.Items, MaxBytes: l.Bytes, MaxAttempts: unusual(l.Attempts), RetryDelay: unusualDelay(l.RetryDelay),
-	}, q.Configure(ctx, l)
+	}, err
 }
 
 func listItems(ctx context.Context, x Request, q *queue.Queue, in *spec.PageNamed) (*spec.QueueItems, error) {

@@ -5,6 +5,7 @@ package errcode
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/coord-kv/coord/internal/protocol/manual"
@@ -52,13 +53,29 @@ const QueueFull = "the queue is full"
 // node of the kind that it names.
 const OtherKind = " exists with another kind"
 
+// ExplainMismatch gives e a detail if it means that a node doesn't meet the Match of a create in o.
+func ExplainMismatch(e *op.Error, o op.Op) {
+	if e.Code != op.NodeExists {
+		return
+	}
+	switch x := o.(type) {
+	case *op.Create:
+		if x.Match && x.Path == e.Path {
+			e.Detail = e.Path + OtherKind + ", session, time to live or access control list"
+		}
+	case *op.Txn:
+		for _, part := range slices.Concat(x.Then, x.Else) {
+			ExplainMismatch(e, part)
+		}
+	}
+}
+
 // For returns what an error means. That is what its code means, except for QueueFull and OtherKind,
 // which have other remedies.
 func For(e *op.Error) Info {
 	i := Of(e.Code)
 	if e.Code == op.QuotaExceeded && strings.HasPrefix(e.Detail, QueueFull) {
-		i.HTTP = "Try again after consumers have acknowledged items, or raise max_items or max_bytes with PUT /v1/queues/{base}, " +
-			"which resets the limits that it omits."
+		i.HTTP = "Try again after consumers have acknowledged items, or raise max_items or max_bytes with PUT /v1/queues/{base}."
 		i.Command = "wait for consumers, or raise --items or --bytes: coord queues limits {base}"
 		i.Go = "Try again after consumers have acknowledged items, or raise the queue's Limits with Configure."
 	}
@@ -66,6 +83,7 @@ func For(e *op.Error) Info {
 		i.HTTP = "A node keeps its kind and time to live: to change them, delete it and create it again in one transaction, " +
 			"with kind and ttl. PUT with ?acl changes its access control list."
 		i.Command = "a node keeps its kind and time to live; to change them, delete it first. See what it has: coord stat {path}"
+		i.Go = "A node keeps its kind, time to live and session: to change them, delete it and create it again in one Txn."
 	}
 	return i
 }

@@ -40,9 +40,10 @@ func New(c recipe.Conn) *Registry { return &Registry{c} }
 func (r *Registry) group(service string) *group.Group { return group.At(r.conn, op.Join(Dir, service)) }
 
 // Register registers an instance for this session. If the session already has an instance with this id, it changes that
-// one. If another session has one, replace replaces it in one transaction; otherwise the error is node_exists. Invalid
+// one, which keeps what x leaves out; see keeping. If another session has one, replace replaces it in one transaction; otherwise the error is node_exists. Invalid
 // fields are a bad_request. Register returns the registered instance, whose status may be that of an override.
 func (r *Registry) Register(ctx context.Context, x Instance, replace bool) (Instance, error) {
+	named := x
 	x.Status = cmp.Or(x.Status, Passing)
 	if err := x.Check(); err != nil {
 		return x, err
@@ -52,11 +53,16 @@ func (r *Registry) Register(ctx context.Context, x Instance, replace bool) (Inst
 		if old.Stat.EphemeralOwner != r.conn.Session() {
 			return nil, errNotMine
 		}
-		y, err := r.overridden(ctx, x)
+		override, err := r.readOverride(ctx, x.Service, x.ID)
+		if err != nil {
+			return nil, err
+		}
+		x := named.keeping(old, override)
+		y := x.with(x.health(), override)
 		was, _ := decode(old.Data)
 		y.replaced = was.Replaced
 		y.unreported = (was.Unreported || old.Stat.Version == 0) && x.Status != Passing && x.health() == health{was.Status, was.Reason}
-		return y.data(y.sinceIn(old)), err
+		return y.data(y.sinceIn(old)), x.Check()
 	})
 	if errors.Is(err, errNotMine) || errors.Is(err, &op.Error{Code: op.NoNode}) {
 		return r.join(ctx, x, replace, g.Join) // a repetition of this request may create the node first
@@ -65,6 +71,27 @@ func (r *Registry) Register(ctx context.Context, x Instance, replace bool) (Inst
 		return x, err
 	}
 	return instance(x.Service, m)
+}
+
+// keeping returns x with the old tags and metadata in place of nil, and with the status that the
+// instance has last reported in place of none. A reason belongs to its status, so it stays only
+// with that.
+func (x Instance) keeping(old group.Member, override *health) Instance {
+	was, err := instance(x.Service, old)
+	if err != nil { // a user has written the node, so there is nothing to keep
+		was = Instance{Status: Passing}
+	}
+	if x.Tags == nil {
+		x.Tags = was.Tags
+	}
+	if x.Meta == nil {
+		x.Meta = was.Meta
+	}
+	if x.Status == "" {
+		own := was.reported(override)
+		x.Status, x.Reason = own.Status, cmp.Or(x.Reason, own.Reason)
+	}
+	return x
 }
 
 // RegisterAnew is like Register, but also replaces an instance of this session; see group.Group.JoinAnew.

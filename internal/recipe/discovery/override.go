@@ -65,20 +65,24 @@ func (x Instance) with(own health, override *health) Instance {
 	return x
 }
 
+// reported returns what the instance itself has reported. override may be nil.
+func (x *Instance) reported(override *health) health {
+	switch {
+	case x.own.Status != "":
+		return x.own
+	case override != nil: // older clients leave out their own status if it is passing
+		return health{Status: Passing}
+	}
+	return x.health()
+}
+
 // override returns x as clients are to see it after an operator has set a status, and the writes of the override.
 func (r *Registry) override(ctx context.Context, x Instance, set health) (Instance, []op.Op, error) {
 	old, err := r.readOverride(ctx, x.Service, x.ID)
 	if err != nil {
 		return x, nil, err
 	}
-	own := x.own
-	switch {
-	case own.Status != "":
-	case old != nil: // older clients leave out their own status if it is passing
-		own.Status = Passing
-	default:
-		own = x.health()
-	}
+	own := x.reported(old)
 
 	path := overridePath(x.Service, x.ID)
 	switch {

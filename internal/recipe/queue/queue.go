@@ -136,24 +136,57 @@ func limitsOf(data []byte) Limits {
 	return l
 }
 
-// Configure sets the limits, and creates the queue if it doesn't exist. Items that exceed the new limits stay.
-func (q *Queue) Configure(ctx context.Context, l Limits) error {
-	if err := l.check(); err != nil {
-		return err
+// or returns l with the values of old in place of its zeros.
+func (l Limits) or(old Limits) Limits {
+	return Limits{
+		Items: cmp.Or(l.Items, old.Items), Bytes: cmp.Or(l.Bytes, old.Bytes),
+		Attempts: cmp.Or(l.Attempts, old.Attempts), RetryDelay: cmp.Or(l.RetryDelay, old.RetryDelay),
 	}
+}
+
+// Configure is Change without its result.
+func (q *Queue) Configure(ctx context.Context, change Limits) error {
+	_, err := q.Change(ctx, change)
+	return err
+}
+
+// Change sets the limits that aren't 0, and returns all limits. It creates the queue if it doesn't
+// exist. Items that exceed the new limits stay.
+func (q *Queue) Change(ctx context.Context, change Limits) (Limits, error) {
+	l := change.or(Limits{Items: DefaultItems, Bytes: DefaultBytes})
+	if err := l.check(); err != nil {
+		return l, err
+	}
+	var res *op.Result
 	err := q.withNodes(ctx, l, nil, func() error {
-		// Recognised by fsm/accepted.go and treefile/recognise.go.
-		_, err := q.conn.Do(ctx, &op.Txn{Then: []op.Op{&op.Set{Path: q.dir, Data: q.data(l), If: op.Always}, q.quota(l)}})
-		return err
+		for {
+			old, err := q.conn.Read(ctx, &op.Get{Path: q.dir}, op.ReadOptions{Level: op.Linearizable})
+			if err != nil {
+				return err
+			}
+			l = change.or(limitsOf(old.Data))
+			unchanged := op.Cond{Version: old.Stat.Version, Mzxid: old.Stat.Mzxid}
+			// Recognised by fsm/accepted.go and treefile/recognise.go.
+			res, err = q.conn.Do(ctx, &op.Txn{Then: []op.Op{&op.Set{Path: q.dir, Data: q.data(l), If: unchanged}, q.quota(l)}})
+			if !is(err, op.BadVersion) {
+				return err
+			}
+		}
 	})
 	if err != nil {
-		return err
+		return l, err
 	}
 	failed, err := q.conn.Read(ctx, &op.Exists{Path: q.failed()}, op.ReadOptions{Level: op.Linearizable})
-	if err == nil && failed.Stat != nil {
-		_, err = q.conn.Do(ctx, q.failedQuota(l))
+	if err != nil || failed.Stat == nil {
+		return l, err
 	}
-	return err
+	set := res.Results[0].Stat
+	unchanged := &op.Check{Path: q.dir, If: op.Cond{Version: set.Version, Mzxid: set.Mzxid}}
+	_, err = q.conn.Do(ctx, &op.Txn{Then: []op.Op{unchanged, q.failedQuota(l)}})
+	if is(err, op.BadVersion) { // the later change sets this quota
+		return l, nil
+	}
+	return l, err
 }
 
 func (q *Queue) data(l Limits) []byte {

@@ -84,7 +84,7 @@ type Stat = {
 }
 type TreeNode = { path: string; data?: string | null; data_base64?: string; stat: Stat }
 type Child = { name: string; children?: number; ephemeral?: boolean; mzxid?: string }
-type Change = { zxid: string; time?: string; type: string; path: string; data?: string }
+type Change = { zxid: string; time?: string; type: string; path: string; data?: string; omitted?: boolean }
 type NodeValue = { data?: string | null; data_base64?: string; mzxid?: string; acl?: { scheme: string; id?: string; perms: string }[] }
 type NodeHistory = {
   changes: { zxid: string; time: string; type: 'created' | 'changed' | 'deleted' | 'acl_changed' | 'history_cleared'; caller?: string; old?: NodeValue }[]

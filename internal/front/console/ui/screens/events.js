@@ -47,7 +47,7 @@ const columns = [
   { title: 'Position', width: 112, class: 'm', cell: e => e.zxid },
   { title: 'Event', width: 104, cell: e => e.type },
   { title: 'Node', width: '42%', class: 'm', cell: e => html`<a class="cut" href=${href('tree', e.path)}><${Name} text=${e.path} /></a>` },
-  { title: 'Data', class: 'm', cell: e => e.data && html`<div class="cut dim">${e.data}</div>` },
+  { title: 'Data', class: 'm', cell: e => (e.omitted ? html`<i class="dim">value not available</i>` : e.data && html`<div class="cut dim">${e.data}</div>`) },
 ]
 
 function Stream({ path = '' }) {

@@ -1,0 +1,35 @@
+import { deepEqual } from "node:assert/strict";
+import { test } from "node:test";
+import { fake } from "./fake.js";
+
+test("an event without data gets the newer value of its node", async () => {
+  const batch = [
+    { type: "created", path: "/a", zxid: "1", version: 0 },
+    { type: "changed", path: "/a", zxid: "2", version: 1, data: "" },
+    { type: "changed", path: "/hot", zxid: "3", version: 1 },
+    { type: "changed", path: "/hot", zxid: "4", version: 2 },
+    { type: "acl_changed", path: "/acl", zxid: "5", version: 0 },
+    { type: "created", path: "/gone", zxid: "6", version: 0 },
+    { type: "created", path: "/brief", zxid: "7", version: 0 },
+    { type: "deleted", path: "/brief", zxid: "8", version: 0 },
+  ];
+  const nodes = {
+    "GET /v1/nodes/hot": { data: "9", stat: { mzxid: "9", version: 3 } },
+    "GET /v1/nodes/acl": { data: "x", stat: { mzxid: "1", version: 0 } },
+    "GET /v1/nodes/gone": { code: "no_node", outcome: "decided" },
+  };
+  const { client, sent } = fake((route, { path }) => {
+    return nodes[route] ?? { events: path.includes("since=") ? batch : [], next: "8" };
+  });
+
+  const got = [];
+  for await (const { data, newer } of await client.watch("/", { recursive: true })) {
+    if (got.push(`${data} ${newer}`) === batch.length) break;
+  }
+  await client.close();
+
+  const gone = "null false";
+  deepEqual(got, [" true", " false", "9 true", "9 true", "x false", gone, gone, gone]);
+  const reads = sent.map(({ route }) => route).filter((route) => route.includes("/nodes/"));
+  deepEqual(reads, Object.keys(nodes));
+});
