@@ -10,7 +10,7 @@ func init() {
 			{"coord/engine.go", `case endures:`, `case endures && false:`},
 		}, "coord/discovery"},
 		{"override-forgets-own-status", "the end of an override makes a sick instance passing", []edit{
-			{"internal/recipe/discovery/override.go", `own = x.health()`, `own.Status = Passing`},
+			{"internal/recipe/discovery/override.go", "}\n\treturn x.health()", "}\n\treturn health{Status: Passing}"},
 		}, "internal/recipe/discovery"},
 		{"guard-waits-for-paused-client", "a former holder blocks its successor with an unfinished request", []edit{
 			{"coord/fence/http.go", `_ = control.SetReadDeadline(time.Unix(1, 0))`, ``},
