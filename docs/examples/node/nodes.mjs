@@ -13,7 +13,7 @@ console.log(await client.get("/shop/pool"), await client.children("/shop")); // 
 
 for await (const event of changes) {
   console.log(event.zxid, event.type, event.path, event.data?.toString());
-  if (event.data?.toString() === "50") break;
+  if (event.data?.toString() === "50" && !event.newer) break;
 }
 
 await client.delete("/shop", { recursive: true }); // returns false for a missing node

@@ -12,7 +12,7 @@ with coordkv.Client() as client, client.watch("/shop", recursive=True) as change
 
     for event in changes:
         print(event.zxid, event.type, event.path, event.data)
-        if event.data == b"50":
+        if event.data == b"50" and not event.newer:
             break
 
     client.delete("/shop", recursive=True)  # returns False for a missing node
