@@ -86,7 +86,7 @@ spec:
             - configMapRef: {name: coord-cluster}
             - configMapRef: {name: coord-access, optional: true}
             - configMapRef: {name: coord-no-new-cluster, optional: true}
-            - configMapRef: {name: coord-journal, optional: true}
+            - configMapRef: {name: coord-journal, optional: true} # of 0.11, whose volumes lack the journal's size
           env:
             - name: COORD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

@@ -183,9 +183,10 @@ func TestChart(t *testing.T) {
 		o.run("helm -n coord rollback coord 1 --wait")
 	})
 
-	o.run("kubectl -n coord patch configmap coord-journal -p '{\"data\": {\"COORD_JOURNAL_SIZE\": \"64MiB\"}}'")
+	o.run("kubectl -n coord create configmap coord-journal --from-literal=COORD_JOURNAL_SIZE=64MiB") // as release 0.11 left it
 	o.rolls("an upgrade", 3, func() { o.follow(chartPage, "Upgrades") })
 	o.expectOption("journal-size", "64MiB")
+	o.run("kubectl -n coord delete configmap coord-journal") // the volumes now have the size
 	o.run("kubectl -n coord get secret coord-admin -o 'jsonpath={.data.token}' | base64 -d | cmp - admin.token")
 
 	o.rolls("an upgrade while coord-0 is down", 4, func() { // its new pod is older than the upgrade
