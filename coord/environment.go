@@ -66,7 +66,8 @@ func (c *config) readEnvironment() error {
 }
 
 func (c *config) credentialsFromEnvironment(caller outer.Caller) error {
-	user, password := os.Getenv("COORD_USER"), os.Getenv("COORD_PASSWORD")
+	user := os.Getenv("COORD_USER")
+	password, hasPassword := os.LookupEnv("COORD_PASSWORD")
 	token := strings.Trim(os.Getenv("COORD_TOKEN"), " \t\r\n\ufeff")
 	file, err := pathIn("COORD_TOKEN_FILE")
 	user = cmp.Or(caller.User, user)
@@ -86,6 +87,8 @@ func (c *config) credentialsFromEnvironment(caller outer.Caller) error {
 		return err
 	case token == "" && file != "" && (user == "" || password == ""):
 		WithTokenFile(file)(c)
+	case user != "" && token == "" && !hasPassword: // an empty password makes another identity
+		return errors.New("COORD_USER needs COORD_PASSWORD")
 	case user != "":
 		WithBasicAuth(user, cmp.Or(password, token))(c)
 	default:

@@ -76,3 +76,11 @@ func TestErrorNamesUnusedVariable(t *testing.T) {
 		client.Close()
 	}
 }
+
+func TestUserNeedsPassword(t *testing.T) {
+	setOnly(t, "COORD_USER=ann")
+	os.Unsetenv("COORD_PASSWORD") // setOnly restores it
+	if _, err := newConfig([]Option{WithEnvironment()}); err == nil || !strings.Contains(err.Error(), "COORD_PASSWORD") {
+		t.Errorf("newConfig returns %v; want an error that names COORD_PASSWORD", err)
+	}
+}

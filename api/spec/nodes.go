@@ -38,7 +38,7 @@ var (
 	ReadNodeAt = newRoute[NodeAt, OldNode](Info{
 		Method: "GET", Path: nodePattern, Switch: "at", Headers: Reading, Summary: "Read the data that a node had at a zxid or time",
 		Detail: "This requires the permissions admin and read. If the member's journal doesn't reach back that far, the error is `history_gone`. " +
-			"Without the option `journal-size`, it is `unsupported`.",
+			"If the member keeps no journal, it is `unsupported`.",
 	})
 	PutNode = newRoute[NodeWrite, Written](Info{
 		Method: "PUT", Path: nodePattern, ID: "putNode", Headers: WritingIf, Data: "the node's data",

@@ -64,6 +64,9 @@ func TestDoubtfulInput(t *testing.T) {
 		{"queues push q -", pipe(""), "standard input is empty", "old"},
 		{"queues push q @job", pipe(""), "a text or a file", "old"},
 		{"queues push q ''", pipe(""), "", "old"},
+		{"config set app k=@job", pipe(""), "with: k - < job", "old"},
+		{"config set app -- k=@job", pipe(""), "", "old"},
+		{"config set app k -", open("empty", 0), "", "old"},
 		{"config set app k @job", pipe(""), "a text or a file", "old"},
 	} {
 		outputOf(t, "set /a old")
@@ -99,6 +102,7 @@ func TestTimeoutBeginsAfterInput(t *testing.T) {
 		"set /a -":                            "x",
 		"create /a -":                         "x",
 		"queues push q -":                     "x",
+		"config set app k -":                  "x",
 		"txn":                                 `{"ops": []}`,
 		"accounts add a --token-file -":       token,
 		"accounts token add a --token-file -": token,

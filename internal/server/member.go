@@ -170,6 +170,7 @@ func (s *server) open(spec Member) (*running, error) {
 		Settings: s.settings(spec, m.JournalBytes()), Audit: s.Audit, AuditWrites: s.Options.Audit == "writes", Development: s.Development, Lab: s.Lab,
 		AllowsHost: func(name string) bool { return spec.certs != nil && spec.certs.Covers(name) },
 		NoFastPath: !s.Options.FastHTTP, Examine: r.examine, Platform: platform.Current(),
+		Networked: r.next.running.NetworkAddress() != "",
 	}
 	c.Guard = api.NewGuard(c) // for all front ends, so that a client has one share whatever protocols it uses
 	r.frontend = c.Guard.Frontend()

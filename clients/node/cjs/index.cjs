@@ -140,9 +140,6 @@ var Alarm = class {
 
 // src/values.js
 var import_node_util = require("node:util");
-var BARE_SIGNAL = "a signal is ignored unless it is given as { signal }";
-var MAX_WARNINGS = 100;
-var warned = /* @__PURE__ */ new Set();
 function demand(valid, rule, value) {
   if (!valid) throw new TypeError(`${rule}, not ${(0, import_node_util.inspect)(value, { depth: 0 })}`);
 }
@@ -153,32 +150,23 @@ function allow(options, ...names) {
   for (const name of Object.keys(options)) {
     demand(names.includes(name), `the options are ${names.join(", ")}`, name);
   }
-  if (isSignal(options)) warnOnce(BARE_SIGNAL);
+  demand(!isSignal(options), "a signal must be given as { signal }", options);
 }
 __name(allow, "allow");
-function tolerate(call, options, ...names) {
-  if (!options || typeof options !== "object") return;
-  if (isSignal(options)) return warnOnce(BARE_SIGNAL);
-  for (const name of Object.keys(options).filter((each) => !names.includes(each))) {
-    warnOnce(`${call} ignores the option ${(0, import_node_util.inspect)(name, { maxStringLength: 64 })}`);
-  }
-}
-__name(tolerate, "tolerate");
-function onlySignal(call, options) {
-  tolerate(call, options, "signal");
-  const signal = typeof options === "object" ? options?.signal : void 0;
-  if (isSignal(signal)) return signal;
-  if (signal) warnOnce(`${call} ignores its option signal, which isn't an AbortSignal`);
-  return void 0;
+function onlySignal(options) {
+  if (options === null || typeof options === "number") return void 0;
+  allow(options, "signal");
+  const { signal } = options;
+  demand(!signal || isSignal(signal), "signal must be an AbortSignal", signal);
+  return signal || void 0;
 }
 __name(onlySignal, "onlySignal");
-var isSignal = /* @__PURE__ */ __name((value) => typeof value?.addEventListener === "function", "isSignal");
-function warnOnce(mistake) {
-  if (warned.has(mistake) || warned.size >= MAX_WARNINGS) return;
-  warned.add(mistake);
-  process.emitWarning(`coord: ${mistake}`);
+function noOptions(rule, value) {
+  const isOptions = value?.constructor === Object && Object.keys(value).length > 0;
+  demand(!isOptions && !isSignal(value), rule, value);
 }
-__name(warnOnce, "warnOnce");
+__name(noOptions, "noOptions");
+var isSignal = /* @__PURE__ */ __name((value) => typeof value?.addEventListener === "function", "isSignal");
 function checkTime(name, value, least) {
   const valid = typeof value === "number" && value >= least && value <= 1e9;
   demand(valid, `${name} must be a number of milliseconds from ${least} to 1e9`, value);
@@ -331,7 +319,7 @@ var Held = class {
       const hint = "Stop the job. If it needs more time, raise jobTimeoutMs.";
       this.endLimit();
       this.#controller.abort(new GrantLostError("timeout", detail, hint));
-      warn2(`${detail}; its job must stop, and keeps the item until it has`);
+      warn2(`${detail}; the job was told to stop, and keeps the item until it returns`);
     }, "reach");
     this.#limit = { end: now() + ms, reach, timer: setTimeout(reach, ms) };
   }
@@ -1520,7 +1508,8 @@ var GrantLease = class extends Lease {
       const error = ours(failure);
       if (temporary.has(error)) throw error;
       if (!ENDED.includes(error.code)) {
-        this.transport.settings.warn(`an item may lose an attempt: ${error.message}`);
+        const what = "couldn't return an item, so its attempt may count as failed";
+        this.transport.settings.warn(`${what}: ${error.message}`);
       }
     }
     await super.delete(end);
@@ -1762,7 +1751,7 @@ var Holder = class extends Scope {
   /** Shows the cause of a loss that no caller gets. @param {Error} loss */
   warnOfCause(loss) {
     if (!hasOwnCause(loss)) return;
-    this.warn(`${this.what}: error after the signal: ${(0, import_node_util2.inspect)(loss.cause)}`);
+    this.warn(`${this.what}: error while stopping: ${(0, import_node_util2.inspect)(loss.cause)}`);
   }
   /** Starts the one timeout that the last requests of a grant share, and returns its end. */
   deadline() {
@@ -2324,9 +2313,35 @@ function poll(target, since) {
   return { method: "GET", target: url(target, { since }), wait: since ? POLL : 0 };
 }
 __name(poll, "poll");
+async function fetchEvents(transport, scope, request) {
+  const response = await transport.call(scope, request);
+  const all = (
+    /** @type {Json[]} */
+    response.events.map(decodeData)
+  );
+  const lacksData = /* @__PURE__ */ __name((event) => !event.data && event.type !== "deleted", "lacksData");
+  const newest = new Map(all.map((event) => [event.path, event]));
+  for (const { path } of [...newest.values()].filter(lacksData)) {
+    try {
+      const read = { method: "GET", target: `/v1/nodes${escapePath(path)}` };
+      const { data, stat } = decodeData(await transport.call(scope, read));
+      newest.set(path, { data, zxid: stat.mzxid, version: stat.version });
+    } catch (error) {
+      if (!["no_node", "denied"].includes(ours(error).code)) throw error;
+    }
+  }
+  const events2 = all.map((event) => {
+    const { data = null, zxid, version } = lacksData(event) && newest.get(event.path) || event;
+    const newer = data !== null && (BigInt(zxid) > BigInt(event.zxid) || version !== event.version);
+    return { type: event.type, path: event.path, data, zxid: BigInt(event.zxid), newer };
+  });
+  return { events: events2, next: response.next };
+}
+__name(fetchEvents, "fetchEvents");
 async function watch(transport, what, target, signal) {
   const opening = new Scope(transport.root, signal);
-  const response = await transport.call(opening, { method: "GET", target: url(target, { wait: "0s" }) }).catch((error) => signal?.aborted ? { events: [] } : Promise.reject(error)).finally(() => opening.close());
+  const request = { method: "GET", target: url(target, { wait: "0s" }) };
+  const response = await fetchEvents(transport, opening, request).catch((error) => signal?.aborted ? { events: [] } : Promise.reject(error)).finally(() => opening.close());
   let scope;
   const iterator = (async function* () {
     scope = new Scope(transport.root, signal);
@@ -2351,11 +2366,11 @@ async function* events(transport, scope, what, target, response) {
   const backoff = new Backoff(scope, transport.settings.warn, what);
   try {
     while (!scope.cancelled) {
-      for (const { type, path, data = null, zxid } of response.events.splice(0).map(decodeData)) {
-        if (!scope.cancelled) yield { type, path, data, zxid: BigInt(zxid) };
+      for (const { data, ...event } of response.events.splice(0)) {
+        if (!scope.cancelled) yield { ...event, data: data && Buffer.from(data) };
       }
       try {
-        response = await transport.call(scope, poll(target, response.next));
+        response = await fetchEvents(transport, scope, poll(target, response.next));
         backoff.reset();
       } catch (error) {
         if (!temporary.has(ours(error)) && !scope.cancelled) throw error;
@@ -2538,13 +2553,14 @@ var Client = class {
   /** @param {Options | URL} options @param {unknown} [misplaced] */
   constructor(options = {}, misplaced = void 0) {
     if (options instanceof URL) options = { endpoints: options };
-    tolerate("the second argument of Client", misplaced);
+    noOptions("the options of Client must be in its first argument", misplaced);
     this.#transport = new Transport(new Settings(options));
     this.#writer = new Writer(this.#transport);
     this.#spares = new SpareLeases(this.#transport.root);
   }
   /** @type {Api["close"]} */
-  async close() {
+  async close(misplaced = void 0) {
+    noOptions("close must be called without options", misplaced);
     this.#closing = true;
     const draining = [...this.#intake].map((holder) => holder.drain()).filter(Boolean);
     if (draining.length) await Promise.all(draining);
@@ -2552,12 +2568,12 @@ var Client = class {
   }
   /** @type {Api["get"]} */
   async get(path, options = {}) {
-    const found = await this.#read(node(path), onlySignal("get", options), "no_node");
+    const found = await this.#read(node(path), onlySignal(options), "no_node");
     return found && { path, data: decodeData(found).data, etag: found.stat.etag };
   }
   /** @type {Api["children"]} */
   async children(path, options = {}) {
-    const signal = onlySignal("children", options);
+    const signal = onlySignal(options);
     const names = [];
     let page = (
       /** @type {Json} */
@@ -2660,13 +2676,13 @@ var Client = class {
   /** @type {Api["leader"]} */
   async leader(name, options = {}) {
     const target = `/v1/elections/${escapeName(name)}`;
-    const it = (await this.#read(target, onlySignal("leader", options), "no_lock"))?.leader;
+    const it = (await this.#read(target, onlySignal(options), "no_lock"))?.leader;
     return it ? { candidate: it.candidate, value: it.value ?? "", token: BigInt(it.term) } : null;
   }
   /** @type {Api["register"]} */
   async register(service, instance, misplaced = void 0) {
     allow(instance, "id", "address", "port", "tags", "meta", "signal");
-    tolerate("the third argument of register", misplaced);
+    noOptions("the options of register must be in its second argument", misplaced);
     const { id, signal, ...fields } = instance;
     demand(id, "an instance needs an id", id);
     const target = `/v1/services/${escapeName(service)}/instances/${escapeName(id)}`;
@@ -2686,12 +2702,14 @@ var Client = class {
   /** @type {Api["instances"]} */
   async instances(service, options = {}) {
     allow(options, "tags", "signal");
-    const target = url(`/v1/services/${escapeName(service)}`, { passing: true, tag: options.tags });
+    const target = url(`/v1/services/${escapeName(service)}`, { tag: options.tags });
     const found = (
       /** @type {Json[]} */
       (await this.#read(target, options.signal)).instances
     );
-    return found.map(({ id, address, port, tags, meta }) => {
+    const best = found.some(({ status }) => status === "passing") ? "passing" : "warning";
+    const usable = found.filter(({ status }) => status === best);
+    return usable.map(({ id, address, port, tags, meta }) => {
       return { id, address, port, tags: tags ?? [], meta: meta ?? {} };
     });
   }

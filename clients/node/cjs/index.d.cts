@@ -113,7 +113,7 @@ export class Client {
     instance: Pick<Instance, "id" | "address" | "port"> & Partial<Instance> & Abortable,
   ): Promise<Registration>;
 
-  /** Lists the passing instances that have all the tags. */
+  /** Lists the instances with all the tags: the passing ones, or else those with a warning. */
   instances(service: string, options?: { tags?: string[] } & Abortable): Promise<Instance[]>;
 
   /** Reads a configuration, and follows it until `close`, `signal` or the client ends that. */
@@ -206,8 +206,16 @@ export interface Item extends Held {
 /** A node. Pass `etag` as `ifMatch` to write only if the node hasn't changed. */
 export type Node = { path: string; data: Buffer; etag: string };
 
-/** A change. `data` is null if the node is deleted, or has already changed again. */
-export type Event = { type: string; path: string; data: Buffer | null; zxid: bigint };
+/** A change. */
+export type Event = {
+  type: string;
+  path: string;
+  /** It is null only if the node is deleted or hidden, by this change or by a later one. */
+  data: Buffer | null;
+  zxid: bigint;
+  /** The node has changed again, and `data` is that newer value. */
+  newer: boolean;
+};
 
 export type Leader = { candidate: string; value: string; token: bigint };
 
@@ -254,7 +262,7 @@ type UrlOptions = Omit<ClientOptions, "endpoints"> & {
 
 /**
  * `{ signal }`, as in Abortable. Any type is allowed, because `map` passes an index here, and a
- * subclass may have a parameter of its own. A wrong option causes a warning.
+ * subclass may have a parameter of its own. A wrong option throws a TypeError.
  */
 type AbortableOrOwn = any;
 

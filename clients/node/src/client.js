@@ -208,9 +208,11 @@ export class Client {
   /** @type {Api["instances"]} */
   async instances(service, options = {}) {
     allow(options, "tags", "signal");
-    const target = url(`/v1/services/${escapeName(service)}`, { passing: true, tag: options.tags });
+    const target = url(`/v1/services/${escapeName(service)}`, { tag: options.tags });
     const found = /** @type {Json[]} */ ((await this.#read(target, options.signal)).instances);
-    return found.map(({ id, address, port, tags, meta }) => {
+    const best = found.some(({ status }) => status === "passing") ? "passing" : "warning";
+    const usable = found.filter(({ status }) => status === best);
+    return usable.map(({ id, address, port, tags, meta }) => {
       return { id, address, port, tags: tags ?? [], meta: meta ?? {} };
     });
   }

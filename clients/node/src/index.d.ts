@@ -112,7 +112,7 @@ export class Client {
     instance: Pick<Instance, "id" | "address" | "port"> & Partial<Instance> & Abortable,
   ): Promise<Registration>;
 
-  /** Lists the passing instances that have all the tags. */
+  /** Lists the instances with all the tags: the passing ones, or else those with a warning. */
   instances(service: string, options?: { tags?: string[] } & Abortable): Promise<Instance[]>;
 
   /** Reads a configuration, and follows it until `close`, `signal` or the client ends that. */

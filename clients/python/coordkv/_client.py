@@ -282,12 +282,15 @@ class Client(Closing):
         return Registration(Holder(*self._where(), Held, what, request, drain=0))
 
     def instances(self, service: str, *, tags: Sequence[str] = ()) -> list[Instance]:
-        """Lists the passing instances that have all the tags."""
+        """Lists the instances with all the tags: the passing ones, or else those with a warning."""
         wanted = [tags] if isinstance(tags, str) else list(tags)
-        target = url(f"/v1/services/{escape_name(service)}", passing=True, tag=wanted)
+        target = url(f"/v1/services/{escape_name(service)}", tag=wanted)
+        found = self.request("GET", target)["instances"]
+        best = "passing" if any(i["status"] == "passing" for i in found) else "warning"
         return [
             Instance(i["id"], i["address"], i["port"], i.get("tags") or [], i.get("meta") or {})
-            for i in self.request("GET", target)["instances"]
+            for i in found
+            if i["status"] == best
         ]
 
     def config(self, app: str, *, on_change: OnChange | None = None) -> Config:

@@ -250,7 +250,7 @@ class Client(_Closing):
         )
 
     async def instances(self, service: str, *, tags: Sequence[str] = ()) -> list[Instance]:
-        """Lists the passing instances that have all the tags."""
+        """Lists the instances with all the tags: the passing ones, or else those with a warning."""
         return await self._call(lambda c: c.instances(service, tags=tags))
 
     def config(self, app: str, *, on_change: OnChange | None = None) -> _Opening[Config]:

@@ -5,11 +5,12 @@ const client = new Client();
 let poll = {};
 for (;;) {
   try {
-    const query = { passing: true, ...poll };
-    /** @type {{ next: string, instances: { address: string, port: number }[] }} */
-    const service = await client.request("GET", "/v1/services/mailer", { query });
+    /** @type {{ next: string, instances: { address: string, port: number, status: string }[] }} */
+    const service = await client.request("GET", "/v1/services/mailer", { query: poll });
     poll = { since: service.next, wait: "10s" };
-    console.log(service.instances.map((i) => `${i.address}:${i.port}`));
+    const best = service.instances.some((i) => i.status === "passing") ? "passing" : "warning";
+    const usable = service.instances.filter((i) => i.status === best);
+    console.log(usable.map((i) => `${i.address}:${i.port}`));
   } catch (error) {
     if (!(error instanceof CoordError)) throw error;
     if (error.code === "closed") break;

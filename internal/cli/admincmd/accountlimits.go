@@ -38,7 +38,7 @@ made up for it.`,
 			case onlyRate && !hasRate:
 				return command.UsageError(a.Cmd, errors.New("--rate is required, or --sessions, --results, --connections or --byte-rate"))
 			case onlyRate:
-				return setRate(ctx, a, &spec.AccountSettings{AccountName: in.AccountName, Rate: rate})
+				return setRate(ctx, a, &spec.AccountSettings{AccountName: in.AccountName, Rate: new(int64(rate))})
 			case hasRate:
 				in.Rate = new(int64(rate))
 			}

@@ -112,9 +112,6 @@ func valuesToSet(a *command.Invocation, args []string, f *valuesFile) (map[strin
 		return nil, command.UsageError(a.Cmd, errors.New("-f takes the place of values; with one KEY, the file is its value"))
 	case single && len(args) == 2:
 		text, err := a.Data(args)
-		if err == nil && len(text) == 0 && args[1] == "-" {
-			err = emptyInput(a)
-		}
 		if err != nil {
 			return nil, err
 		}
@@ -127,6 +124,9 @@ func valuesToSet(a *command.Invocation, args []string, f *valuesFile) (map[strin
 			key, value, ok := strings.Cut(arg, "=")
 			if !ok {
 				return nil, command.UsageError(a.Cmd, fmt.Errorf("%q is not KEY=VALUE", arg))
+			}
+			if err := a.RefuseFileName(arg, value, command.Pasteable(key)+" -"); err != nil {
+				return nil, err
 			}
 			if values[key] != nil {
 				return nil, command.UsageError(a.Cmd, fmt.Errorf("the key %q is given twice", key))

@@ -14,6 +14,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
+	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/op"
 )
@@ -233,6 +234,20 @@ func settleFailed(
 	return g.WithFlags(c)
 }
 
+// changeQueueLimits sends only the change, so that a concurrent one stays. But
+// members of release 0.11 reset the limits that a request leaves out, so they get all.
+func changeQueueLimits(ctx context.Context, a *command.Invocation, change, all *spec.QueueLimits) (*coord.Answer, error) {
+	status, _, err := coord.Ask(ctx, a.Client, spec.ShowCluster, &spec.None{})
+	if err != nil {
+		return nil, err
+	}
+	if status.StateLevel < stateversion.KeptSettings {
+		change = all
+	}
+	_, answer, err := coord.Ask(ctx, a.Client, spec.ConfigureQueue, change)
+	return answer, err
+}
+
 func queueLimits(g *command.Globals) *cobra.Command {
 	var items, attempts int64
 	var maxBytes *int64
@@ -261,11 +276,12 @@ created if it doesn't exist.`,
 				MaxAttempts: cmp.Or(attempts, q.MaxAttempts, queue.DefaultAttempts),
 			}
 			in.RetryDelay = command.Span(q.RetryDelay)
+			change := spec.QueueLimits{Named: name, MaxItems: items, MaxBytes: bytes, MaxAttempts: attempts}
 			if a.Cmd.Flags().Changed("retry-delay") {
-				in.RetryDelay = delay.String()
+				in.RetryDelay, change.RetryDelay = delay.String(), delay.String()
 			}
 			if set {
-				if _, answer, err = coord.Ask(ctx, a.Client, spec.ConfigureQueue, &in); err != nil {
+				if answer, err = changeQueueLimits(ctx, a, &change, &in); err != nil {
 					return command.Failed(err, "set the limits of queue %q", args[0])
 				}
 			}

@@ -308,7 +308,7 @@ func CheckVolume(total, spaceMark, segmentBytes int64) error {
 // member still serves reads and votes.
 func (m *Member) checkVolume() error {
 	if mark := m.spaceMark(); mark > 0 && mark < lowestSafeMark {
-		m.log.Warn("space-mark is so low that a full disk may refuse workers and deletions too, until the volume is enlarged",
+		m.log.Warn("space-mark is too low: if the disk fills, even deletions may fail until you enlarge the volume",
 			"space-mark", phrase.Mebibytes(mark), "repair", "set --space-mark to "+phrase.Mebibytes(lowestSafeMark)+" or more")
 	}
 	total, err := m.store.Total()
