@@ -123,6 +123,9 @@ func TestUndoOffersLatestDeletion(t *testing.T) {
 		undo /app/b/x -y => /app/b is missing too
 		undo /app -y => \+ /app/b/y.*applied to /app/b
 		get /app/b/x => ^2
+		set /app/b/x 5
+		set /app/b/y 5
+		undo /app/b -y => --to restores a value.*exit 4
 		get /app/a => exit 3
 		get /other => exit 3`)
 }

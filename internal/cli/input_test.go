@@ -53,6 +53,8 @@ func TestDoubtfulInput(t *testing.T) {
 		{"set /a @job", pipe(""), "replace @job with: - < job", "old"},
 		{"set /a @job --", pipe(""), "replace @job with: - < job", "old"},
 		{"set /a -- @job", pipe(""), "", "@job"},
+		{"set /a @-", pipe("job"), "replace @- with: -", "old"},
+		{"config set app a=1 k=@job", pipe(""), "in a command without the other keys", "old"},
 		{"set /a @daily", pipe(""), "", "@daily"},
 		{"set /a @.", pipe(""), "", "@."},
 		{"create /b", open("job", 0), "the value is missing", "old"},

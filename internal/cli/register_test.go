@@ -57,7 +57,7 @@ func TestRegisterRefusalStartsNothing(t *testing.T) {
 	t.Setenv("COORD_ENDPOINTS", startMember(t))
 	run := func(line string) result { return execute(t.Context(), "", strings.Fields(line)...) }
 	for _, line := range []string{
-		"set -p /services/closed/a {}", "acls set /services/closed world:anyone:r",
+		"set -p /services/closed/a {}", "acls set /services/closed world:anyone:r -y",
 		"set -p /services/full/a {}", "quotas set /services/full --hard-count 2",
 		"set -p /services/taken/b {}",
 	} {

@@ -339,7 +339,7 @@ func TestOtherCluster(t *testing.T) {
 		{otherHasToken + "COORD_TOKEN_FILE=ops.token coord -c team " + hook + "true || true", `unclear which credentials`},
 		{otherHasToken + "COORD_TOKEN_FILE=ops.token coord -c ops lock t -- coord whoami", `user:ops`},
 		{"COORD_CONTEXT=team coord lock u -- env XDG_CONFIG_HOME=$PWD/ops.token coord whoami", `user:team`},
-		{"cat >>$XDG_CONFIG_HOME/coord/contexts.yaml <<<'  old: {endpoints: [n1], user: ann}'; coord -q -c old get / || true", `correct the endpoints of context old in /`},
+		{"cat >>$XDG_CONFIG_HOME/coord/contexts.yaml <<<'  old: {endpoints: [n1], user: ann, password: x}'; coord -q -c old get / || true", `correct the endpoints of context old in /`},
 		{"COORD_CONTEXT=ops coord --token-file team.token lock j -- coord whoami", `user:team`},
 		{"coord -c ops lock k -- env COORD_CONTEXT=other COORD_TOKEN_FILE=team.token coord whoami -o json", `got \[Bearer`},
 		{"coord -c ops lock l -- env COORD_CONTEXT=ops COORD_TOKEN_FILE=team.token coord whoami || true", `contradicts COORD_TOKEN_FILE`},

@@ -135,7 +135,7 @@ func TestQueueWorker(t *testing.T) {
 	w.cmd.Process.Signal(syscall.SIGTERM)
 	w.says(0, "sh exited with 3", "sh was stopped: not finished within 1s", "continuing in a new session")
 
-	c.command("queue", "rm", "jobs").says(0)
+	c.command("queue", "rm", "jobs", "-y").says(0)
 	w = c.command("queue", "pop", "jobs", "--keep", "--parallel", "2", "--", "sh", "-c", script)
 	run(w, "hang", "hang")
 	w.cmd.Process.Signal(syscall.SIGTERM)

@@ -26,7 +26,7 @@ func TestStandardStreams(t *testing.T) {
 		{`"$0" txn <&-`, 2, "standard input is closed", "one"},
 		{`"$0" set /v - </`, 1, "couldn't read standard input", "one"},
 		{`"$0" set /v - </dev/zero`, 1, "standard input is too large", "one"},
-		{`"$0" set /v - </dev/null -q`, 0, "", ""},
+		{`"$0" set /v - </dev/null -q`, 2, "standard input is empty", "one"},
 		{`printf two | "$0" set /v - -q`, 0, "", "two"},
 		{`"$0" get /v >/dev/full`, 1, "couldn't write to standard output", "two"},
 		{`"$0" ls / -o json >/dev/full`, 1, "couldn't write to standard output", "two"},

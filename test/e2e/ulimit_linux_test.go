@@ -17,7 +17,7 @@ func TestDataLimitCounts(t *testing.T) {
 	p.terminate()
 
 	log := p.log.String()
-	for _, want := range []string{`from="ulimit -d" data="341`, "ulimit -d (LimitDATA) may crash"} {
+	for _, want := range []string{`from="ulimit -d" data="341`, "may exceed ulimit -d (LimitDATA)"} {
 		if !strings.Contains(log, want) {
 			t.Errorf("with a limit of 1 GiB, the log lacks %q:\n%s", want, log)
 		}

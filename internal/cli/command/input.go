@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -50,13 +51,18 @@ func (a *Invocation) RefuseFileName(arg, value, instead string) error {
 	if !ok || (dash >= 0 && slices.Contains(a.Cmd.Flags().Args()[dash:], arg)) {
 		return nil
 	}
-	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
-		return nil
+
+	why := fmt.Sprintf("to store standard input, replace %s with: %s", Pasteable(arg), instead)
+	if name != "-" {
+		path, _ := userfile.Path(name) // the shell leaves a ~ after the @; "" is no file
+		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+			return nil
+		}
+		why = fmt.Sprintf("to store the file, replace %s with: %s < %s", Pasteable(arg), instead, Pasteable(path))
 	}
 	return &Error{
 		Code: ExitUsage, Err: fmt.Errorf("%q could mean a text or a file, so nothing was changed", value),
-		Why:  fmt.Sprintf("to store the file, replace %s with: %s < %s", Pasteable(arg), instead, Pasteable(name)),
-		Next: "to store the text, put -- before it",
+		Why: why, Next: "to store the text, put -- before it",
 	}
 }
 

@@ -126,6 +126,9 @@ func valuesToSet(a *command.Invocation, args []string, f *valuesFile) (map[strin
 				return nil, command.UsageError(a.Cmd, fmt.Errorf("%q is not KEY=VALUE", arg))
 			}
 			if err := a.RefuseFileName(arg, value, command.Pasteable(key)+" -"); err != nil {
+				if e, ok := errors.AsType[*command.Error](err); ok && len(args) > 1 {
+					e.Why += ", in a command without the other keys"
+				}
 				return nil, err
 			}
 			if values[key] != nil {

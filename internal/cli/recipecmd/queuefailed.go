@@ -261,15 +261,21 @@ created if it doesn't exist.`,
 		Example: "  coord queues limits jobs\n  coord queues limits jobs --attempts 20 --retry-delay 5s",
 		Args:    aName("queue", 0),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
+			bytes := *cmp.Or(maxBytes, new(int64))
+			for flag, n := range map[string]int64{"items": items, "bytes": bytes, "attempts": attempts} {
+				if n == 0 && a.Cmd.Flags().Changed(flag) {
+					return command.UsageError(a.Cmd, fmt.Errorf("--%s must be more than 0, because a queue always has this limit", flag))
+				}
+			}
+
 			name := spec.Named{Name: args[0]}
 			q, answer, err := coord.Ask(ctx, a.Client, spec.ReadQueue, &spec.PollNamed{Named: name}, a.ReadHeader())
-			bytes := *cmp.Or(maxBytes, new(int64))
 			set := items != 0 || bytes != 0 || attempts != 0 || a.Cmd.Flags().Changed("retry-delay")
 			if set && errors.Is(err, &op.Error{Code: op.NoNode}) {
 				q, err = &spec.Queue{MaxItems: queue.DefaultItems, MaxBytes: queue.DefaultBytes}, nil
 			}
 			if err != nil {
-				return command.Failed(err, "look at the limits of queue %q", args[0])
+				return withNextStep(command.Failed(err, "look at the limits of queue %q", args[0]), "coord queues ls", op.NoNode)
 			}
 			in := spec.QueueLimits{
 				Named: name, MaxItems: cmp.Or(items, q.MaxItems), MaxBytes: cmp.Or(bytes, q.MaxBytes),

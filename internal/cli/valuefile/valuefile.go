@@ -156,6 +156,8 @@ func withLikelyFormat(err error, name string, raw []byte) error {
 	_, notTOML := tomlValues(text)
 	switch {
 	case !assignment.MatchString(text):
+	case !datafile.IsEnv(name, text) && hasOnlyVariables(text):
+		return &ChoiceError{"its name doesn't tell its format, and it looks like .env", "format", "env"}
 	case notTOML == nil && (tomlTable.MatchString(text) || !datafile.IsEnv(name, text)):
 		return &ChoiceError{"its name doesn't tell its format, and it looks like TOML", "format", "toml"}
 	case datafile.IsEnv(name, text):
@@ -166,6 +168,17 @@ func withLikelyFormat(err error, name string, raw []byte) error {
 		return fmt.Errorf("it looks like an INI file, which can only be stored as one value, with a KEY before -f and without --replace\n%w", notTOML)
 	}
 	return err
+}
+
+// hasOnlyVariables reports whether text is valid as .env, with the names that config get -o env writes.
+func hasOnlyVariables(text string) bool {
+	values, err := datafile.Env(text, appconfig.MaxBytes)
+	for name := range values {
+		if name != strings.ToUpper(name) || strings.ContainsAny(name, ".-") {
+			return false
+		}
+	}
+	return err == nil
 }
 
 // choose merges the documents with these numbers.

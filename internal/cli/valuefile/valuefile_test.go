@@ -150,9 +150,10 @@ func TestDocuments(t *testing.T) {
 func TestChoiceOfFormat(t *testing.T) {
 	const toml = "ERROR its name doesn't tell its format, and it looks like TOML; --format toml"
 	check(t, "server.conf", Options{}, map[string]string{
-		"a: 1\n":       `a="1"`,
-		"[a]\nb = 1\n": toml,
-		"a=x y\n":      "ERROR its name doesn't tell its format; it looks like Java's properties, or like .env (--format env); --format properties",
+		"a: 1\n":              `a="1"`,
+		"[a]\nb = 1\n":        toml,
+		"A='1'\nB_C='x\ny'\n": "ERROR its name doesn't tell its format, and it looks like .env; --format env",
+		"a=x y\n":             "ERROR its name doesn't tell its format; it looks like Java's properties, or like .env (--format env); --format properties",
 	})
 	check(t, "-", Options{}, map[string]string{
 		"a = 1\n[b]\nc = 2\n": toml,

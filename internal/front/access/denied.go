@@ -72,8 +72,8 @@ func (g *Guard) missing(c *Caller, path string) string {
 	case has == op.AllPerm:
 		return fmt.Sprintf("%s has admin on %s, but lacks a permission on a node below it", c.name(), node)
 	}
-	return fmt.Sprintf("the rules give %s write on %s, but this needs admin (as for quotas and for erasing history), "+
-		"or delete on a node below it", c.name(), node)
+	return fmt.Sprintf("the rules give %s write on %s, which isn't enough. Setting a quota or erasing history needs admin, "+
+		"and a recursive delete may lack the permission for a node below it", c.name(), node)
 }
 
 // takenByACL returns the first of the paths that exists, and which of perms its ACL denies.

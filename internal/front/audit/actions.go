@@ -110,7 +110,7 @@ func (s *Selector) action(session op.SessionID, o op.Op) (a Action, recorded boo
 		a.Detail = fields(x)
 	case *op.SetLimits:
 		a.Detail = fields(x.Limits)
-	case *op.LimitAccount:
+	case *op.SetAccount, *op.LimitAccount: // a negative number keeps a setting
 		a.Detail = fieldsExcept(x, func(v reflect.Value) bool { return v.CanInt() && v.Int() < 0 })
 	case *op.SetRule:
 		a.Path, a.Detail = ofKey(x.Path, entries(x.ACL))

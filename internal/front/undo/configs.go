@@ -163,7 +163,7 @@ func (w *walk) commitValues() error {
 	if len(change.Values) == 0 {
 		return nil
 	}
-	w.note("%s gets its old values as a new version", &w.in)
+	w.note("%s gets the restored values as a new version", &w.in)
 	// The commit reports its own error. In a plan, the steps before it may yet remove the cause.
 	ops, _ := appconfig.New(w.reader()).Planned(w.ctx, op.Base(app.Path), change)
 	if versions := appconfig.HistoryOf(app.Path); w.in.versionsBack {
