@@ -144,9 +144,9 @@ func (a *response) service(ctx context.Context, what subject) error {
 	case a.q.Qtype == dns.TypeSRV:
 		a.srv(&all.srv)
 	case a.q.Qtype == dns.TypeA && what.kind == service:
-		return a.addresses(ctx, &all.a)
+		return a.addresses(ctx, &all.a, all)
 	case a.q.Qtype == dns.TypeAAAA && what.kind == service:
-		return a.addresses(ctx, &all.aaaa)
+		return a.addresses(ctx, &all.aaaa, all)
 	}
 	return nil
 }
@@ -154,15 +154,19 @@ func (a *response) service(ctx context.Context, what subject) error {
 var errUnresolved = errors.New("couldn't resolve the host name of an instance")
 
 // addresses adds addresses until the response is full. Host names are resolved in parallel. It
-// fails if it has no address and a lookup gave no answer: an empty response would say that there is
-// no address, and the client wouldn't ask another member.
-func (a *response) addresses(ctx context.Context, p *pool) error {
+// fails if the service has no address and a lookup gave no answer: an empty response would say that
+// there is none, and the client wouldn't ask another member. An address of the other family counts,
+// because nginx asks for both, and gives up if either query fails.
+func (a *response) addresses(ctx context.Context, p *pool, all *targets) error {
+	found := len(p.list) < len(all.srv.list) // p lacks only the IP addresses of the other family
 	var pending []*hostEntry
 	for t := range p.draw(a.s.random) {
 		if t.addr.IsValid() {
 			a.host(t.addr)
+			found = true
 		} else if e := a.s.hosts.ask(t.host); len(e.now()) > 0 {
 			a.host(e.now()...)
+			found = true
 		} else {
 			pending = append(pending, e)
 		}
@@ -178,8 +182,9 @@ func (a *response) addresses(ctx context.Context, p *pool) error {
 		addrs, known := e.addresses(ctx)
 		a.host(addrs...)
 		complete = complete && known
+		found = found || len(addrs) > 0
 	}
-	if !complete && len(a.m.Answer) == 0 {
+	if !complete && !found {
 		return errUnresolved
 	}
 	return nil
