@@ -5,10 +5,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 )
@@ -55,6 +58,39 @@ func TestEventsKeepData(t *testing.T) {
 		}
 		return message.Events
 	})
+}
+
+// TestPollHasLatestValues: a client that has fallen behind needs no read for each node.
+func TestPollHasLatestValues(t *testing.T) {
+	f := newFixture(t)
+	large := strings.Repeat("x", 1<<20)
+	for _, name := range []string{"large", "gone", "again", "again"} {
+		f.must("PUT", "/v1/nodes/a/"+name+"?parents", "old")
+	}
+	f.must("PUT", "/v1/nodes/a/large", large)
+	f.must("DELETE", "/v1/nodes/a/gone", "")
+	f.must("PUT", "/v1/nodes/a/again", "new")
+
+	latestUpTo := func(room int) (got []string) {
+		v, _, err := f.m.View(t.Context(), op.ReadOptions{Level: op.Linearizable})
+		if err != nil {
+			t.Fatal(err)
+		}
+		events := []frame.Event{{Event: op.Event{Type: op.Changed, Path: "/filler"}, HasData: true, Data: make([]byte, handler.AnswerData-room)}}
+		for _, name := range []string{"large", "gone", "again", "again"} {
+			events = append(events, frame.Event{Event: op.Event{Type: op.Changed, Path: "/a/" + name}})
+		}
+		for _, e := range handler.LatestChanges(v, nil, events) {
+			got = append(got, fmt.Sprintf("%s %s %.3s", e.Type, e.Path, e.Data))
+		}
+		return got
+	}
+	want := []string{"changed /a/again new", "deleted /a/gone ", "changed /a/large xxx"}
+	for room, n := range map[int]int{2 << 20: 3, 1 << 10: 2, 0: 0} {
+		if got := latestUpTo(room); !slices.Equal(got, want[:n]) {
+			t.Errorf("with room for %d bytes, the latest changes are %q; want %q", room, got, want[:n])
+		}
+	}
 }
 
 // TestStreamKeepsData is TestEventsKeepData for an event stream.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/rest/bind"
@@ -39,16 +40,21 @@ func (c *call) waitFor(p *spec.Patience, def time.Duration) time.Duration {
 func (w *watching) servePoll() error {
 	taken, err := w.poll()
 	var events []frame.Event
+	var state *fsm.View
 	if err == nil && len(taken) > 0 {
-		events, err = w.withData(taken, w.pos)
+		events, state, err = w.withData(taken, w.pos)
 	}
 	if err != nil {
 		return err
 	}
+	var latest []frame.Event
+	w.c.s.frontend.CatchUp(len(events), func() { latest = handler.LatestChanges(state, w.filter.Auth, events) })
+	appendAll := func(b []byte, events []frame.Event) []byte { return w.appendPoll(b, events, latest) }
+
 	w.setPosition()
 	w.c.allowWrite()
 	next := append(encode.AppendZxid([]byte{','}, "next", w.pos), '}', '\n')
-	if err := w.c.respondShared(jsonType, w.encoded(events, "poll", w.appendPoll), frontend.WholeState, next); err != nil {
+	if err := w.c.respondShared(jsonType, w.encoded(events, latest, "poll", appendAll), frontend.WholeState, next); err != nil {
 		return err
 	}
 	if len(events) > 0 {
@@ -58,12 +64,16 @@ func (w *watching) servePoll() error {
 }
 
 // appendPoll appends the response up to its position, which differs between watches with the same events.
-func (w *watching) appendPoll(b []byte, events []frame.Event) []byte {
+func (w *watching) appendPoll(b []byte, events, latest []frame.Event) []byte {
 	b = append(b, '{')
 	if w.page != nil {
 		b = append(encode.AppendNodes(append(b, `"nodes":`...), w.page.Nodes), ',')
 	}
-	return w.appendEvents(append(b, `"events":`...), events)
+	b = w.appendEvents(append(b, `"events":`...), events)
+	if latest != nil {
+		b = w.appendEvents(append(b, `,"latest":`...), latest)
+	}
+	return b
 }
 
 // poll returns the next events, or none if the wait ends first. With an initial state, it returns immediately.

@@ -217,11 +217,11 @@ func (w *watching) sendEvents() (bool, error) {
 		return false, err
 	}
 	for end := w.pos; len(events) > 0; {
-		first, err := w.withData(events, end)
+		first, _, err := w.withData(events, end)
 		if err != nil {
 			return true, err
 		}
-		if err := w.sendShared(w.encoded(first, "stream", w.appendChanges)); err != nil {
+		if err := w.sendShared(w.encoded(first, nil, "stream", w.appendChanges)); err != nil {
 			return true, err
 		}
 		w.c.s.metrics.Delivered(first[0].Zxid, w.live)

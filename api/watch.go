@@ -159,13 +159,14 @@ func (w *watching) readPage(after string) (*op.Result, error) {
 }
 
 // withData returns the first events, as many as one response has, and moves the position back to the last of those. pos is the zxid
-// after all events. It may wait briefly, because events are published before the state that contains them.
-func (w *watching) withData(events []op.Event, pos op.Zxid) ([]frame.Event, error) {
+// after all events. It also returns the state that has the data, for which it may wait briefly,
+// because events are published first.
+func (w *watching) withData(events []op.Event, pos op.Zxid) ([]frame.Event, *fsm.View, error) {
 	ctx, cancel := w.c.withTimeout()
 	defer cancel()
 	v, _, err := w.c.s.backend.View(ctx, op.ReadOptions{Level: op.Eventual, MinZxid: events[len(events)-1].Zxid})
 	if err != nil {
-		return nil, handler.ReadError(err)
+		return nil, nil, handler.ReadError(err)
 	}
 	var first []frame.Event
 	w.c.s.frontend.CatchUp(len(events), func() { first = handler.WithData(v, w.filter.Auth, events) })
@@ -173,16 +174,19 @@ func (w *watching) withData(events []op.Event, pos op.Zxid) ([]frame.Event, erro
 	if n := len(first); n < len(events) {
 		w.pos = first[n-1].Zxid
 	}
-	return first, nil
+	return first, v, nil
 }
 
 // encoded returns what appendAll makes of the events. If they have much data, watches with the same events share that. form names
-// the format.
-func (w *watching) encoded(events []frame.Event, form string, appendAll func([]byte, []frame.Event) []byte) *sharedBody {
+// the format. latest has the further changes that appendAll adds, and may be nil.
+func (w *watching) encoded(events, latest []frame.Event, form string, appendAll func([]byte, []frame.Event) []byte) *sharedBody {
 	size := 0
 	for i := range events {
 		size += len(events[i].Data)
 		w.c.s.metrics.EventSent(events[i].Type)
+	}
+	for i := range latest {
+		size += len(latest[i].Data)
 	}
 	if size < frontend.LargeAnswer {
 		b := new(sharedBody)
@@ -190,8 +194,11 @@ func (w *watching) encoded(events []frame.Event, form string, appendAll func([]b
 		return b
 	}
 	content := []byte(form)
-	for i := range events { // an event identifies its data
-		content = encode.AppendEvent(content, &events[i].Event, nil, events[i].HasData)
+	for _, list := range [][]frame.Event{events, latest} {
+		for i := range list { // an event identifies its data
+			content = encode.AppendEvent(content, &list[i].Event, nil, list[i].HasData)
+		}
+		content = append(content, ';')
 	}
 	return w.c.shareContent(string(content), func() []byte { return appendAll(nil, events) })
 }

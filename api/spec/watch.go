@@ -71,6 +71,7 @@ func (w *Watching) Scope() watch.Scope {
 type Events struct {
 	Nodes  []Node  `json:"nodes,omitempty" doc:"with initial, the state"`
 	Events []Event `json:"events"`
+	Latest []Event `json:"latest,omitempty" doc:"if the last event of a node lacks data: the node's present data, as far as the response has room. Its type is deleted if the node is gone or hidden"`
 	Next   op.Zxid `json:"next" doc:"send this as since; it advances even if no event matches"`
 }
 

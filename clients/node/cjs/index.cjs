@@ -2320,8 +2320,12 @@ async function fetchEvents(transport, scope, request) {
     response.events.map(decodeData)
   );
   const lacksData = /* @__PURE__ */ __name((event) => !event.data && event.type !== "deleted", "lacksData");
-  const newest = new Map(all.map((event) => [event.path, event]));
-  for (const { path } of [...newest.values()].filter(lacksData)) {
+  const latest = (
+    /** @type {Json[] | undefined} */
+    response.latest?.map(decodeData)
+  );
+  const newest = new Map([...all, ...latest ?? []].map((event) => [event.path, event]));
+  for (const { path } of latest ? [...newest.values()].filter(lacksData) : []) {
     try {
       const read = { method: "GET", target: `/v1/nodes${escapePath(path)}` };
       const { data, stat } = decodeData(await transport.call(scope, read));

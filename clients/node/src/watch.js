@@ -24,8 +24,10 @@ async function fetchEvents(transport, scope, request) {
   const all = /** @type {Json[]} */ (response.events).map(decodeData);
   const lacksData = (/** @type {Json} */ event) => !event.data && event.type !== "deleted";
 
-  const newest = new Map(all.map((event) => [event.path, event]));
-  for (const { path } of [...newest.values()].filter(lacksData)) {
+  // Members of release 0.11 don't send `latest`. It lacks the values that didn't fit.
+  const latest = /** @type {Json[] | undefined} */ (response.latest)?.map(decodeData);
+  const newest = new Map([...all, ...(latest ?? [])].map((event) => [event.path, event]));
+  for (const { path } of latest ? [...newest.values()].filter(lacksData) : []) {
     try {
       const read = { method: "GET", target: `/v1/nodes${escapePath(path)}` };
       const { data, stat } = decodeData(await transport.call(scope, read));

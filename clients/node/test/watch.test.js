@@ -12,6 +12,12 @@ test("an event without data gets the newer value of its node", async () => {
     { type: "created", path: "/gone", zxid: "6", version: 0 },
     { type: "created", path: "/brief", zxid: "7", version: 0 },
     { type: "deleted", path: "/brief", zxid: "8", version: 0 },
+    { type: "changed", path: "/small", zxid: "8", version: 1 },
+    { type: "changed", path: "/hidden", zxid: "8", version: 1 },
+  ];
+  const latest = [
+    { type: "changed", path: "/small", zxid: "9", version: 2, data: "s" },
+    { type: "deleted", path: "/hidden", zxid: "8", version: 1 },
   ];
   const nodes = {
     "GET /v1/nodes/hot": { data: "9", stat: { mzxid: "9", version: 3 } },
@@ -19,7 +25,7 @@ test("an event without data gets the newer value of its node", async () => {
     "GET /v1/nodes/gone": { code: "no_node", outcome: "decided" },
   };
   const { client, sent } = fake((route, { path }) => {
-    return nodes[route] ?? { events: path.includes("since=") ? batch : [], next: "8" };
+    return nodes[route] ?? { events: path.includes("since=") ? batch : [], latest, next: "8" };
   });
 
   const got = [];
@@ -29,7 +35,8 @@ test("an event without data gets the newer value of its node", async () => {
   await client.close();
 
   const gone = "null false";
-  deepEqual(got, [" true", " false", "9 true", "9 true", "x false", gone, gone, gone]);
+  const values = [" true", " false", "9 true", "9 true", "x false"];
+  deepEqual(got, [...values, gone, gone, gone, "s true", gone]);
   const reads = sent.map(({ route }) => route).filter((route) => route.includes("/nodes/"));
   deepEqual(reads, Object.keys(nodes));
 });

@@ -37,8 +37,10 @@ class Watch(Closing):
     def _fetch(self, request: Request) -> None:
         response = self._transport.call(self._scope, request)
         events = [decode_data(event) for event in response["events"]]
-        last = {event["path"]: event for event in events}
-        newest = {path: self._newest(event) for path, event in last.items()}
+        newest = {event["path"]: event for event in events}
+        if "latest" in response:  # members of release 0.11 don't send it
+            newest.update((change["path"], decode_data(change)) for change in response["latest"])
+            newest = {path: self._newest(event) for path, event in newest.items()}
         self._events = deque(complete(event, newest[event["path"]]) for event in events)
         self._since = response["next"]
         self._backoff.reset()
@@ -46,7 +48,7 @@ class Watch(Closing):
     def _newest(self, event: Json) -> Json:
         """Returns the data, zxid and version of the event's node, at the event or later.
 
-        Members keep no old values, so the event of a node that has changed again has no data.
+        It reads a node whose latest value didn't fit into the response.
         """
         if "data" in event or event["type"] == "deleted":
             return event

@@ -1,3 +1,4 @@
+import copy
 import itertools
 from unittest import mock
 
@@ -15,6 +16,12 @@ BATCH = [
     {"type": "created", "path": "/gone", "zxid": "6", "version": 0},
     {"type": "created", "path": "/brief", "zxid": "7", "version": 0},
     {"type": "deleted", "path": "/brief", "zxid": "8", "version": 0},
+    {"type": "changed", "path": "/small", "zxid": "8", "version": 1},
+    {"type": "changed", "path": "/hidden", "zxid": "8", "version": 1},
+]
+LATEST = [
+    {"type": "changed", "path": "/small", "zxid": "9", "version": 2, "data": "s"},
+    {"type": "deleted", "path": "/hidden", "zxid": "8", "version": 1},
 ]
 NODES = {
     "/v1/nodes/hot": {"data": "9", "stat": {"mzxid": "9", "version": 3}},
@@ -29,7 +36,7 @@ class WatchTest(FakeCluster):
         def call(_transport, _scope, request):
             if request.target.startswith("/v1/watch"):
                 events = BATCH if "since=" in request.target else []
-                return {"events": [dict(event) for event in events], "next": "8"}
+                return copy.deepcopy({"events": events, "latest": LATEST, "next": "8"})
             reads.append(request.target)
             if request.target not in NODES:
                 raise CoordError("no_node", "it is deleted")
@@ -40,5 +47,5 @@ class WatchTest(FakeCluster):
             got = [(event.data, event.newer) for event in itertools.islice(watch, len(BATCH))]
 
         values = [(b"", True), (b"", False), (b"9", True), (b"9", True), (b"x", False)]
-        self.assertEqual(got, values + [(None, False)] * 3)
+        self.assertEqual(got, values + [(None, False)] * 3 + [(b"s", True), (None, False)])
         self.assertEqual(reads, [*NODES, "/v1/nodes/gone"])

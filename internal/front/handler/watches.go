@@ -3,6 +3,7 @@ package handler
 import (
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/frame"
@@ -91,4 +92,41 @@ func (d *EventData) Of(ev *op.Event) ([]byte, bool) {
 	}
 	d.Room -= len(res.Data)
 	return res.Data, true
+}
+
+// LatestChanges returns the latest change of each node whose last event lacks data, or nil if there
+// is no such node. A node that is gone or hidden counts as deleted. It leaves out values for which a
+// response with these events has no room.
+//
+// Without it, a client that has fallen behind would read each node, and could fall further behind.
+func LatestChanges(v *fsm.View, auth []op.Identity, events []frame.Event) (latest []frame.Event) {
+	lacksData := func(e frame.Event) bool { return !e.HasData && e.Type != op.Deleted }
+	if !slices.ContainsFunc(events, lacksData) {
+		return nil
+	}
+	room := AnswerData
+	for _, e := range events {
+		room -= len(e.Path) + len(e.Data)
+	}
+
+	seen := map[string]bool{}
+	for _, e := range slices.Backward(events) {
+		needed := !seen[e.Path] && lacksData(e)
+		seen[e.Path] = true
+		if !needed {
+			continue
+		}
+
+		latest = slices.Grow(latest, 1) // not nil, even if no value fits
+		e.Type = op.Deleted
+		if res := v.Read(&op.Get{Path: e.Path}, auth); res.Err == nil {
+			e.Type, e.Zxid = op.Changed, res.Stat.Mzxid
+			e.Version, e.Data = res.Stat.Version, res.Data
+			e.HasData = true
+		}
+		if size := len(e.Path) + len(e.Data); size <= room {
+			latest, room = append(latest, e), room-size
+		}
+	}
+	return latest
 }
