@@ -47,6 +47,13 @@ func TestEnvIsReadBack(t *testing.T) {
 	}
 }
 
+func TestVariableChangesOneItem(t *testing.T) {
+	t.Setenv("COORD_ENDPOINTS", startMember(t))
+	succeed(t, "", "config", "set", "shop", "hosts[0]=a", "hosts[1]=b")
+	succeed(t, "HOSTS_0_='c'\n", "config", "set", "shop", "-f", "-")
+	checkStored(t, map[string]string{"hosts[0]": "c", "hosts[1]": "b"})
+}
+
 // TestListReplacesSimultaneousOne: a longer list that arrives between the command's read and its
 // write leaves no items behind.
 func TestListReplacesSimultaneousOne(t *testing.T) {

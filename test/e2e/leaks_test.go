@@ -44,7 +44,7 @@ func TestLanguagesLeaks(t *testing.T) {
 
 	var unrenewed any
 	s.play("streams", s.leaky.stream, func() {
-		s.limit("sessions=1", "results=1", "connections=1")
+		s.limit("sessions=1", "results=1B", "connections=1")
 		s.killLeader()
 		unrenewed = s.operate("POST", "/v1/leases", fmt.Sprintf(`{"ttl":"%s"}`, teamTTL))["id"]
 	})

@@ -40,8 +40,11 @@ func (s *configRunner) addVariables(out *outcome, values map[string]string) erro
 	}
 
 	var unsafe []string
-	for _, v := range slices.Concat(list, ownNames) {
+	for i, v := range slices.Concat(list, ownNames) {
 		if v.OwnPlaceholder() != "" && !useDefault(&v) {
+			if _, isSet := os.LookupEnv(v.Name); !isSet && i < len(list) {
+				s.tellOnce("left out %s of %s, because its value refers to itself; set that variable, or store a plain value", v.Name, s.app)
+			}
 			continue
 		}
 		switch assignment := v.Name + "=" + v.Value; {

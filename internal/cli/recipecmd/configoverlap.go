@@ -86,7 +86,8 @@ func (e *edit) fit(stored map[string]string) (map[string]*string, error) {
 	maps.Copy(after, stored)
 	for key, value := range change {
 		after[key] = *value
-		if e.fromFile || !isItem(key) { // an argument hosts[0]=a changes one item
+		// An argument hosts[0]=a changes one item, and so does a variable, because .env has no lists.
+		if (e.fromFile && e.values[key] != nil) || !isItem(key) {
 			defined[key] = *value
 		}
 	}

@@ -238,10 +238,11 @@ func settleFailed(
 // members of release 0.11 reset the limits that a request leaves out, so they get all.
 func changeQueueLimits(ctx context.Context, a *command.Invocation, change, all *spec.QueueLimits) (*coord.Answer, error) {
 	status, _, err := coord.Ask(ctx, a.Client, spec.ShowCluster, &spec.None{})
-	if err != nil {
+	hidden := errors.Is(err, coord.ErrUnauthenticated) || errors.Is(err, coord.ErrDenied) // a rule may admit anyone to the queue
+	if err != nil && !hidden {
 		return nil, err
 	}
-	if status.StateLevel < stateversion.KeptSettings {
+	if hidden || status.StateLevel < stateversion.KeptSettings {
 		change = all
 	}
 	_, answer, err := coord.Ask(ctx, a.Client, spec.ConfigureQueue, change)
