@@ -39,7 +39,7 @@ func TestItemLost(t *testing.T) {
 	c := startCluster(t, 1)
 	c.command("queue", "push", "jobs", "one").says(0)
 	// The command may learn of the loss while the program still runs, or only afterwards.
-	c.command("queue", "pop", "jobs", "--", binary, "queue", "rm", "jobs").says(123, "was lost", "with status", "not_holder")
+	c.command("queue", "pop", "jobs", "--", binary, "queue", "rm", "jobs", "-y").says(123, "was lost", "with status", "not_holder")
 	c.command("queue", "push", "jobs", "two").says(0)
 	r := c.command("queue", "pop", "jobs", "--", "sh", "-c", `echo $COORD_SESSION; while :; do sleep 0.05; done`)
 	if code, text, _ := c.members[0].do(t.Context(), "DELETE", "/v1/sessions/"+r.line(), "", nil); code != 200 {
