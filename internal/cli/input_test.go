@@ -148,9 +148,9 @@ func TestRefusalsWithoutTerminal(t *testing.T) {
 		set /a old
 		set /a new
 		history clear /a => no terminal.*exit 1
-		acls set /a user:nobody:r => no terminal.*no account "nobody".*lose the permission.*exit 1
 		undo /a --to 1 => no terminal.*exit 1
-		get /a => ^new`)
+		get /a => ^new
+		acls set /a user:nobody:r => no account "nobody".*takes the permission.*exit 0`)
 }
 
 func TestTinyLimitNeedsUnit(t *testing.T) {
