@@ -258,9 +258,9 @@ func (t tree) Zxid() Zxid {
 	return t.e.seen
 }
 
-// Watch yields every change of a node after the call, exactly once and in order, even if the connection or the
-// member changes. The node doesn't have to exist. With WithChildren or Recursive, Watch also yields changes of nodes
-// below it.
+// Watch yields every change of a node after the call, exactly once and in order, even if the
+// connection or the member changes. The node doesn't have to exist. With WithChildren or Recursive,
+// Watch also yields changes of nodes below it.
 //
 // Without Since or WithInitial, the call waits for a member like a read, to get the position at
 // which the watch begins. So no change is lost between a later read and the start of the loop.

@@ -74,9 +74,11 @@ type Event struct {
 	Kind    NodeKind // of the node
 	Version int32    // data version after the change; of a deleted node, its last one
 	Data    []byte   // of the node, if HasData
-	// HasData is false if the node is deleted or hidden from the caller, by this change or by a later one.
+	// HasData is false if the node is deleted or hidden from the caller, by this change or by a
+	// later one.
 	HasData bool
-	// Newer is true if Data is that of a later change, whose event follows. Members keep no old values.
+	// Newer is true if Data is that of a later change, whose event follows. Members keep no old
+	// values.
 	Newer bool
 	// More is true if further events of the same transaction follow. A watch can resume only after whole transactions,
 	// so use Since only with the Zxid of an event without More.

@@ -26,7 +26,8 @@ func checkStored(t *testing.T, want map[string]string) {
 	}
 }
 
-// TestEnvIsReadBack: an edit of the output of get -o env changes the key that it came from, and no other.
+// TestEnvIsReadBack: an edit of the output of get -o env changes the key that it came from, and no
+// other.
 func TestEnvIsReadBack(t *testing.T) {
 	t.Setenv("COORD_ENDPOINTS", startMember(t))
 	want := map[string]string{
@@ -88,7 +89,8 @@ func TestConfigRunNeedsConfiguration(t *testing.T) {
 	succeed(t, "", "config", "run", "shop", "--require=false", "--", "true")
 }
 
-// TestOwnPlaceholder: a variable comes from the environment, or else from the placeholder's default.
+// TestOwnPlaceholder: a variable comes from the environment, or else from the placeholder's
+// default.
 func TestOwnPlaceholder(t *testing.T) {
 	testenv.NeedProcesses(t)
 	t.Setenv("COORD_ENDPOINTS", startMember(t))

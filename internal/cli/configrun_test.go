@@ -39,7 +39,8 @@ func TestConfigRunFiles(t *testing.T) {
 	}
 }
 
-// TestConfigRunFirstVersion: a template leaves out a node without a port, and the file of --fallback must have a configuration too.
+// TestConfigRunFirstVersion: a template leaves out a node without a port, and the file of
+// --fallback must have a configuration too.
 func TestConfigRunFirstVersion(t *testing.T) {
 	testenv.NeedProcesses(t)
 	t.Setenv("COORD_ENDPOINTS", startMember(t))

@@ -134,7 +134,8 @@ func TestOnlyTextGetsLineBreak(t *testing.T) {
 	}
 }
 
-// TestRefusalsWithoutTerminal: each refused command has no effect, so it works when it is confirmed.
+// TestRefusalsWithoutTerminal: each refused command has no effect, so it works when it is
+// confirmed.
 func TestRefusalsWithoutTerminal(t *testing.T) {
 	playUndo(t, `
 		queues push jobs a

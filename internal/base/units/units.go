@@ -169,8 +169,8 @@ func Bytes(s string) (int64, error) {
 	return Size(s)
 }
 
-// Limit is like Bytes, for a size above which writes are refused. Below 1KiB it needs a unit: such a
-// limit stops nearly all writes, so the unit was probably forgotten.
+// Limit is like Bytes, for a size above which writes are refused. Below 1KiB it needs a unit: such
+// a limit stops nearly all writes, so the unit was probably forgotten.
 func Limit(s string) (int64, error) {
 	if n, err := Int[int64](s); err == nil && n > 0 && n < 1<<10 {
 		return 0, fmt.Errorf("needs a unit, such as %dMiB or %[1]dB", n)

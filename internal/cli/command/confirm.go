@@ -13,8 +13,8 @@ import (
 func (g *Globals) CanAsk() bool { return IsTerminal(g.IO.In) && IsTerminal(g.IO.Err) }
 
 // Confirm is the rule for what deletes or overwrites: unless yes is set, it asks, and without a
-// terminal it refuses. If the command line already says what will be lost, as rm -R does, the caller
-// sets yes when it can't ask.
+// terminal it refuses. If the command line already says what will be lost, as rm -R does, the
+// caller sets yes when it can't ask.
 func (a *Invocation) Confirm(yes bool, question string) error {
 	if yes {
 		return nil

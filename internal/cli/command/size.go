@@ -15,7 +15,8 @@ func SizeVar[T int | int64](flags *pflag.FlagSet, p *T, name string, value T, he
 	flags.Var(sizeValue[T]{p}, name, help)
 }
 
-// OptionalSizeVar defines a flag for a limit on writes, for which 0 is different from not being set.
+// OptionalSizeVar defines a flag for a limit on writes, for which 0 is different from not being
+// set.
 func OptionalSizeVar(flags *pflag.FlagSet, p **int64, name, help string) {
 	flags.Var(optionalFlag[int64]{p, units.Limit, "size"}, name, help)
 }

@@ -74,8 +74,8 @@ func (s *configRunner) addVariables(out *outcome, values map[string]string) erro
 // ${PORT:-1}, whose default is -1 for Spring and 1 for a shell.
 var onlyPlaceholder = regexp.MustCompile(`^\$\{[\w.-]+:([^-+=?{}][^{}]*)?\}$`)
 
-// useDefault replaces a placeholder for v itself by its default, if there is one and the environment
-// lacks the variable. It reports whether it has.
+// useDefault replaces a placeholder for v itself by its default, if there is one and the
+// environment lacks the variable. It reports whether it has.
 func useDefault(v *appconfig.Variable) bool {
 	_, isSet := os.LookupEnv(v.Name)
 	_, isSetAsWritten := os.LookupEnv(v.OwnPlaceholder())

@@ -86,7 +86,8 @@ func (e *edit) fit(stored map[string]string) (map[string]*string, error) {
 	maps.Copy(after, stored)
 	for key, value := range change {
 		after[key] = *value
-		// An argument hosts[0]=a changes one item, and so does a variable, because .env has no lists.
+		// An argument hosts[0]=a changes one item, and so does a variable, because .env has no
+		// lists.
 		if (e.fromFile && e.values[key] != nil) || !isItem(key) {
 			defined[key] = *value
 		}
@@ -137,7 +138,8 @@ func (e *edit) checkOverlaps(change map[string]*string, stored, after map[string
 		}
 	}
 
-	// The keys of an emptied mapping aren't deleted, because log= may be plain text beside log.level.
+	// The keys of an emptied mapping aren't deleted, because log= may be plain text beside
+	// log.level.
 	for _, key := range slices.Sorted(maps.Keys(after)) {
 		for _, outer := range outerKeys(key) {
 			old, existed := stored[outer]

@@ -14,8 +14,8 @@ import (
 	algorithm "github.com/coord-kv/coord/internal/recipe/discovery"
 )
 
-// listedServices has the instances of the services that templates list. It follows a service from its first use,
-// because a name can come from a value. One goroutine calls its methods.
+// listedServices has the instances of the services that templates list. It follows a service from
+// its first use, because a name can come from a value. One goroutine calls its methods.
 type listedServices struct {
 	a       *command.Invocation
 	ctx     context.Context // of the followers

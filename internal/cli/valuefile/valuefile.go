@@ -170,7 +170,8 @@ func withLikelyFormat(err error, name string, raw []byte) error {
 	return err
 }
 
-// hasOnlyVariables reports whether text is valid as .env, with the names that config get -o env writes.
+// hasOnlyVariables reports whether text is valid as .env, with the names that config get -o env
+// writes.
 func hasOnlyVariables(text string) bool {
 	values, err := datafile.Env(text, appconfig.MaxBytes)
 	for name := range values {

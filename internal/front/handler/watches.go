@@ -95,8 +95,8 @@ func (d *EventData) Of(ev *op.Event) ([]byte, bool) {
 }
 
 // LatestChanges returns the latest change of each node whose last event lacks data, or nil if there
-// is no such node. A node that is gone or hidden counts as deleted. It leaves out values for which a
-// response with these events has no room.
+// is no such node. A node that is gone or hidden counts as deleted. It leaves out values for which
+// a response with these events has no room.
 //
 // Without it, a client that has fallen behind would read each node, and could fall further behind.
 func LatestChanges(v *fsm.View, auth []op.Identity, events []frame.Event) (latest []frame.Event) {

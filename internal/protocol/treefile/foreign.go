@@ -125,7 +125,8 @@ func (x *foreign) entry(p *pair) (*entry, error) {
 // isFolder reports whether a pair only says that a directory exists, as those that Consul's UI creates.
 func (p *pair) isFolder() bool { return strings.HasSuffix(p.Key, "/") && p.Value == "" }
 
-// isEphemeral reports whether a key belongs to a running program. As a node, it would outlive that program.
+// isEphemeral reports whether a key belongs to a running program. As a node, it would outlive that
+// program.
 func (p *pair) isEphemeral() bool { return (p.Lease != "" && p.Lease != "0") || p.Session != "" }
 
 func (p *pair) shown() string {

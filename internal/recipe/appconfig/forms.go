@@ -48,10 +48,10 @@ func (v *Variable) LeftOut() bool {
 // placeholder matches the start of ${NAME}, or of one with a default, and captures the name.
 var placeholder = regexp.MustCompile(`\$\{([\w.-]+)[:}]`)
 
-// OwnPlaceholder returns the name in a placeholder of the value that stands for the variable itself,
-// as ${PORT:80} does for the key port, or "". Such a value asks for the variable of the program's
-// own environment, so it must not replace that variable. Spring and Windows ignore the case of a
-// name, and Spring also looks for ${db.url} in DB_URL.
+// OwnPlaceholder returns the name in a placeholder of the value that stands for the variable
+// itself, as ${PORT:80} does for the key port, or "". Such a value asks for the variable of the
+// program's own environment, so it must not replace that variable. Spring and Windows ignore the
+// case of a name, and Spring also looks for ${db.url} in DB_URL.
 func (v *Variable) OwnPlaceholder() string {
 	for _, m := range placeholder.FindAllStringSubmatch(v.Value, -1) {
 		if strings.EqualFold(m[1], v.Name) || variableName(m[1]) == v.Name {

@@ -40,8 +40,9 @@ func New(c recipe.Conn) *Registry { return &Registry{c} }
 func (r *Registry) group(service string) *group.Group { return group.At(r.conn, op.Join(Dir, service)) }
 
 // Register registers an instance for this session. If the session already has an instance with this id, it changes that
-// one, which keeps what x leaves out; see keeping. If another session has one, replace replaces it in one transaction; otherwise the error is node_exists. Invalid
-// fields are a bad_request. Register returns the registered instance, whose status may be that of an override.
+// one, which keeps what x leaves out; see keeping. If another session has one, replace replaces it
+// in one transaction; otherwise the error is node_exists. Invalid fields are a bad_request.
+// Register returns the registered instance, whose status may be that of an override.
 func (r *Registry) Register(ctx context.Context, x Instance, replace bool) (Instance, error) {
 	named := x
 	x.Status = cmp.Or(x.Status, Passing)
