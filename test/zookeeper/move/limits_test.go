@@ -9,7 +9,7 @@ import (
 
 // timedSettings runs move.sh without servers, in virtual time. The decisions come from the files
 // round.N. A step has its duration in seconds after the colon. Time passes only while all jobs
-// wait.
+// wait or have ended.
 const timedSettings = `SERVERS=(a b c) START_TIME=20s
 unset SECONDS
 SECONDS=0
@@ -17,8 +17,7 @@ sleep() {
   local job
   command sleep 0.005
   for job in $jobs; do
-    [ ! -e "$tmp/$round.${job#*:}.code" ] || ! kill -0 "${job%%:*}" 2>/dev/null || return 0
-    [ -e "$tmp/$round.${job#*:}.code" ] || [ -e "$tmp/waits.$round.${job#*:}.$((SECONDS + 10))" ] || return 0
+    [ -e "$tmp/waits.$round.${job#*:}.$((SECONDS + 10))" ] || ! kill -0 "${job%%:*}" 2>/dev/null || return 0
   done
   for job in $jobs; do
     if [ -e "$tmp/waits.$round.${job#*:}.$((SECONDS + 10))" ]; then
