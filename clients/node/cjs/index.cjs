@@ -166,6 +166,13 @@ function noOptions(rule, value) {
   demand(!isOptions && !isSignal(value), rule, value);
 }
 __name(noOptions, "noOptions");
+function withoutOptions(close) {
+  return async (misplaced = void 0) => {
+    noOptions("close must be called without options", misplaced);
+    await close();
+  };
+}
+__name(withoutOptions, "withoutOptions");
 var isSignal = /* @__PURE__ */ __name((value) => typeof value?.addEventListener === "function", "isSignal");
 function checkTime(name, value, least) {
   const valid = typeof value === "number" && value >= least && value <= 1e9;
@@ -2394,7 +2401,8 @@ function liveConfig(transport, target, first, onChange, signal) {
     /** @type {CoordError | null} */
     null
   );
-  const config = { values: Object.freeze(first.values), error, close: /* @__PURE__ */ __name(() => scope.close(), "close") };
+  const close = withoutOptions(() => scope.close());
+  const config = { values: Object.freeze(first.values), error, close };
   let notified = config.values;
   let notifying = false;
   async function notify() {
@@ -2701,7 +2709,7 @@ var Client = class {
       await this.#outlastDrain(signal);
       throw signal?.aborted ? signal.reason : error;
     });
-    return { close: /* @__PURE__ */ __name(() => holder.close(), "close") };
+    return { close: withoutOptions(() => holder.close()) };
   }
   /** @type {Api["instances"]} */
   async instances(service, options = {}) {
@@ -2765,8 +2773,9 @@ var Client = class {
     if (this.#closing) holder.cancel();
   }
   /** @type {Api["request"]} */
-  async request(method, path, options = {}) {
+  async request(method, path, options = {}, misplaced = void 0) {
     allow(options, "query", "body", "headers", "fence", "signal");
+    noOptions("the options of request must be in its third argument", misplaced);
     demand(/^\/[!-~]*$/.test(path), "a path must begin with a slash, and be percent-encoded", path);
     const { query = {}, body, headers = {} } = options;
     const request = { method: method.toUpperCase(), target: url(path, query) };

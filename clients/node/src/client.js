@@ -11,7 +11,7 @@ import { Transport } from "./transport.js";
 import { Turns } from "./turns.js";
 import { allow, checkTime, decodeData, demand, duration, eager } from "./values.js";
 import { encodeData, escapeName, escapePath, milliseconds } from "./values.js";
-import { noOptions, onlySignal, toBuffer, toJson, url } from "./values.js";
+import { noOptions, onlySignal, toBuffer, toJson, url, withoutOptions } from "./values.js";
 import { liveConfig, watch } from "./watch.js";
 import { DATA_ROUTE, Writer } from "./writer.js";
 
@@ -202,7 +202,7 @@ export class Client {
       await this.#outlastDrain(signal);
       throw signal?.aborted ? signal.reason : error;
     });
-    return { close: () => holder.close() };
+    return { close: withoutOptions(() => holder.close()) };
   }
 
   /** @type {Api["instances"]} */
@@ -270,8 +270,9 @@ export class Client {
   }
 
   /** @type {Api["request"]} */
-  async request(method, path, options = {}) {
+  async request(method, path, options = {}, misplaced = undefined) {
     allow(options, "query", "body", "headers", "fence", "signal");
+    noOptions("the options of request must be in its third argument", misplaced);
     demand(/^\/[!-~]*$/.test(path), "a path must begin with a slash, and be percent-encoded", path);
     const { query = {}, body, headers = {} } = options;
     /** @type {Request} */

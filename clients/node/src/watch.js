@@ -2,7 +2,7 @@
 import { inspect, isDeepStrictEqual } from "node:util";
 import { CoordError, ours, temporary } from "./errors.js";
 import { Backoff, Scope } from "./scope.js";
-import { decodeData, escapePath, url, watches } from "./values.js";
+import { decodeData, escapePath, url, watches, withoutOptions } from "./values.js";
 
 /** @import { Request, Transport } from "./transport.js" */
 /** @import { Json } from "./values.js" */
@@ -112,7 +112,8 @@ export function liveConfig(transport, target, first, onChange, signal) {
   const scope = new Scope(transport.root, signal);
   const backoff = new Backoff(scope, transport.settings.warn, what);
   const error = /** @type {CoordError | null} */ (null);
-  const config = { values: Object.freeze(first.values), error, close: () => scope.close() };
+  const close = withoutOptions(() => scope.close());
+  const config = { values: Object.freeze(first.values), error, close };
 
   let notified = config.values;
   let notifying = false;

@@ -159,3 +159,19 @@ test("an option that a call doesn't have is refused before a request", async () 
   await client.get("/a", { signal: undefined });
   await client.close("SIGTERM");
 });
+
+test("request, and each close, refuse misplaced options", async () => {
+  const { client, sent } = fake((route, { path }) => {
+    if (route.includes("/instances/")) return { token: "7", renew: "/renew", release: "/end" };
+    if (!route.includes("/config/")) return null;
+    return path.includes("since=") ? SILENCE : { values: {}, version: 1, next: "1" };
+  });
+  await rejects(client.request("GET", "/a", undefined, { signal: abortAfter(1) }), TypeError);
+  deepEqual(sent, []);
+
+  for (const it of [await client.register("a", instance), await client.config("a")]) {
+    await rejects(it.close({ force: true }), TypeError);
+    await it.close("SIGTERM"); // as a listener of process
+  }
+  await client.close();
+});
