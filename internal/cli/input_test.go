@@ -154,6 +154,15 @@ func TestRefusalsWithoutTerminal(t *testing.T) {
 		acls set /a user:nobody:r => no account "nobody".*takes the permission.*exit 0`)
 }
 
+func TestLastAdministratorNeedsYes(t *testing.T) {
+	_, _, admin, _ := closedMember(t)
+	admin("accounts", "rm", "shop")
+	if r := execute(t.Context(), "", "accounts", "rm", "ops"); r.code != 1 || !strings.Contains(r.err, "the last administrator") {
+		t.Errorf("without -y, got\n%s\nwant a refusal", r.show())
+	}
+	admin("accounts", "rm", "ops", "-y") // its token is still valid
+}
+
 func TestTinyLimitNeedsUnit(t *testing.T) {
 	t.Setenv("COORD_ENDPOINTS", startMember(t))
 	for _, line := range []string{
