@@ -131,9 +131,7 @@ func TestHold(t *testing.T) {
 	f.must("DELETE", "/v1/locks/x?force", "")
 	c.want("lost broken")
 	c.want("EOF")
-	if r := f.must("GET", "/v1/sessions", ""); string(r.body) != "{\"sessions\":[]}\n" {
-		t.Errorf("sessions are left: %s", r.body)
-	}
+	f.until(t, "/v1/sessions", `"sessions":[]`) // the lease of d is closed only after d has left the line
 }
 
 // acquires reads events until the lock is acquired.
