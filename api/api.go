@@ -35,7 +35,7 @@
 //	recipeanswers, services, config   recipes whose responses have several forms
 //	cluster, members, upgrade         the cluster
 //	backup, standby                   backups, and the move from ZooKeeper
-//	health, metrics, vitals, profile  monitoring
+//	health, vitals, profile           monitoring
 //	console                           the routes of the console
 package api
 
@@ -47,9 +47,13 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/internal/protocol/budget"
+	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/internal/protocol/history"
 	"github.com/coord-kv/coord/internal/protocol/platform"
 	"github.com/coord-kv/coord/op"
 )
@@ -69,6 +73,24 @@ type Backend interface {
 	TimeLeft(ctx context.Context, id op.SessionID) (time.Duration, error)
 	// Status returns what the member knows about itself. It is called a few times a second, and by probes.
 	Status() op.Status
+
+	// KeepAliveNow is KeepAlive without the wait for a tick, which would limit a client to a few grants a second.
+	KeepAliveNow(ctx context.Context, id op.SessionID) (time.Duration, error)
+	// Survey fetches the conditions of the other members.
+	Survey(ctx context.Context) (reported map[uint64][]op.MemberCondition, silent []uint64)
+	// MayStop decides whether it is the member's turn to stop.
+	MayStop(health.StopRequest) health.StopVerdict
+	// Journal returns nil if the member has none.
+	Journal() history.Journal
+	// FurtherJournal asks the other members about their journals.
+	FurtherJournal(ctx context.Context, path string, recursive bool) (member string, horizon history.Moment)
+	// WriteBackup writes a backup of a state that View has just returned.
+	WriteBackup(w io.Writer, v *fsm.View) error
+	// TransferTo makes the named member the leader, and waits until it leads.
+	TransferTo(ctx context.Context, name string) error
+	// Upgrade raises the state to the newest version that this member supports, and waits until that is done. If connected
+	// members don't support that version, it returns their names and changes nothing.
+	Upgrade(ctx context.Context) (older []string, err error)
 }
 
 // Config configures a Server. Only Backend and Name are required.
@@ -77,7 +99,7 @@ type Config struct {
 	Name    string           // of this member, in Coord-Served-By
 	Version string           // of the program, in /version
 	Logger  *slog.Logger     // default: discard
-	Metrics *Metrics         // used by no other Server; default: new ones
+	Metrics *metrics.Metrics // used by no other Server; default: new ones
 	Now     func() time.Time // default: time.Now
 
 	// AllowedHosts are the host names that requests may use in addition to localhost and IP addresses; "*" allows all. Others
@@ -128,7 +150,7 @@ func (c Config) withDefaults() Config {
 		c.Now = time.Now
 	}
 	if c.Metrics == nil {
-		c.Metrics = NewMetrics()
+		c.Metrics = metrics.New()
 	}
 	return c
 }

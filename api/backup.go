@@ -2,14 +2,12 @@ package api
 
 import (
 	"context"
-	"io"
 	"net/http"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/front/audit"
@@ -17,12 +15,6 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
-
-// BackupWriter is an optional interface of a [Backend] that supports backups.
-type BackupWriter interface {
-	// WriteBackup writes a backup of a state that View has just returned.
-	WriteBackup(w io.Writer, v *fsm.View) error
-}
 
 // backupRoute sends one backup at a time, because each keeps an old version of the state in memory.
 func backupRoute() route {
@@ -42,8 +34,7 @@ func backupRoute() route {
 // unless another member serves, because its memory may have the last copy of the data.
 func (c *call) backupLevel() (op.Level, error) {
 	st := c.s.backend.Status()
-	s, ok := c.s.backend.(frontend.Surveyor)
-	if !ok || !slices.ContainsFunc(st.Conditions, isUnwritable) {
+	if !slices.ContainsFunc(st.Conditions, isUnwritable) {
 		return op.Linearizable, nil
 	}
 	if !slices.ContainsFunc(st.Members, func(m op.MemberStatus) bool { return !m.Self && !m.Learner }) {
@@ -52,7 +43,7 @@ func (c *call) backupLevel() (op.Level, error) {
 	ctx, cancel := context.WithTimeout(c.r.Context(), electionPatience)
 	defer cancel()
 	for ctx.Err() == nil {
-		reported, _ := s.Survey(ctx)
+		reported, _ := c.s.backend.Survey(ctx)
 		for _, m := range st.Members {
 			if conditions, responded := reported[m.ID]; responded && !slices.ContainsFunc(conditions, keepsFromServing) {
 				return 0, op.Errorf(op.Starting, "this member can't write, and may lack the latest writes; %s serves, so take the backup there", m.Name)
@@ -73,10 +64,6 @@ func keepsFromServing(c op.MemberCondition) bool {
 }
 
 func (c *call) sendBackup() error {
-	backend, ok := c.s.backend.(BackupWriter)
-	if !ok {
-		return op.Errorf(op.Unsupported, "this service doesn't support backups")
-	}
 	level, err := c.backupLevel()
 	if err != nil {
 		return err
@@ -96,7 +83,7 @@ func (c *call) sendBackup() error {
 	// The record comes first, because a download that breaks off has revealed data too.
 	c.s.guard.Record(&c.who, audit.Action{Op: "backup"}, &op.Result{Zxid: v.Zxid()})
 	start := c.s.now()
-	err = backend.WriteBackup(download{c}, v)
+	err = c.s.backend.WriteBackup(download{c}, v)
 	c.waited = c.s.now().Sub(start)
 	if err != nil {
 		return op.Errorf(op.Timeout, "the client didn't receive the whole backup: %s", err)

@@ -51,9 +51,7 @@ func (c *call) showHealth(in *spec.HealthWait) error {
 	var reported map[uint64][]op.MemberCondition
 	var silent []uint64
 	var surveying sync.WaitGroup
-	if s, ok := c.s.backend.(frontend.Surveyor); ok {
-		surveying.Go(func() { reported, silent = s.Survey(ctx) })
-	}
+	surveying.Go(func() { reported, silent = c.s.backend.Survey(ctx) })
 	_, _, err := c.s.backend.View(ctx, op.ReadOptions{Level: op.Linearizable})
 	surveying.Wait()
 	st := c.s.backend.Status()

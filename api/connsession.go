@@ -225,14 +225,10 @@ func (x *conn) Grant(urls handler.URLs) (lease spec.Lease, err error) {
 	}
 	ttl := x.TTL()
 	if x.waited || !x.openedLease() {
-		keepAlive := x.c.s.backend.KeepAlive
-		if b, ok := x.c.s.backend.(frontend.UrgentKeeper); ok {
-			keepAlive = b.KeepAliveNow
-		}
 		ctx, cancel := x.c.withTimeout()
 		defer cancel()
 		x.due = x.nextKeepAlive(ttl)
-		if ttl, err = keepAlive(ctx, x.ID); err != nil {
+		if ttl, err = x.c.s.backend.KeepAliveNow(ctx, x.ID); err != nil {
 			return lease, handler.ReadError(err)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -166,37 +165,6 @@ func TestOneKeyForAJob(t *testing.T) {
 			}
 			o.wantNodes(s, false)
 		}
-	})
-}
-
-// TestRenewURLAsPath: a program may treat the URL of a renewal as a path, and add its token.
-func TestRenewURLAsPath(t *testing.T) {
-	testenv.Long(t)
-	forEachGrant(t, func(o *outage, k grantKind) {
-		s := o.session()
-		g := o.acquire(s, k)
-		path, query, _ := strings.Cut(g.Renew, "?")
-		token, _, _ := strings.Cut(query, "&")
-		joined, _ := url.JoinPath("/", g.Renew)
-		forms := []string{g.Renew + "&" + token, (&url.URL{Path: g.Renew}).String(), joined}
-		if token == query {
-			forms = append(forms, g.Renew+"?"+token, path+"%3F"+token+"?"+token)
-		}
-
-		renew := func(want int) {
-			for _, form := range forms {
-				o.want(want, s, k.renew+" "+form)
-			}
-			o.pathHeader = g.Renew
-			o.want(want, s, k.renew+" "+g.Renew)
-			o.pathHeader = ""
-		}
-		renew(200)
-		o.want(400, s, k.renew+" "+g.Renew+"&"+token+"0")
-
-		o.want(200, s, k.release+" "+g.Release)
-		o.acquire(s, k)
-		renew(409)
 	})
 }
 

@@ -28,12 +28,7 @@ func (c *call) withPast(v *fsm.View, use func(*past.Reader) error) error {
 		return err
 	}}
 	r.Memory = int(max(1, c.s.frontend.Answers.Alone()-c.s.frontend.AnswerCost(pageMemory)) / 4 * 3)
-	if b, ok := c.s.backend.(frontend.JournalKeeper); ok {
-		r.Journal = b.Journal()
-	}
-	if b, ok := c.s.backend.(frontend.JournalFinder); ok {
-		r.Further = b.FurtherJournal
-	}
+	r.Journal, r.Further = c.s.backend.Journal(), c.s.backend.FurtherJournal
 	err := use(r)
 	if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.HistoryGone {
 		return &problem.Error{What: e, Hint: "Ask for a later zxid or time, or ask another member: each has its own journal."}

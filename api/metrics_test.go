@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
+	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/watch"
@@ -54,7 +55,7 @@ func requestSeries(t testing.TB, s *Server) int {
 
 // exercise uses every metric once.
 func exercise(f *fixture) {
-	m := Metrics{f.s.metrics}
+	m := f.s.metrics
 	f.must("PUT", "/v1/nodes/a", "x")
 	f.must("GET", "/v1/watch/?since=0", "")
 	f.send("PUT", "/v1/nodes/a", "x", "Coord-Fencing-Token: a=1")
@@ -66,10 +67,10 @@ func exercise(f *fixture) {
 	m.ZooKeeperDisconnects("silent", 1)
 	m.ProposalDone(time.Millisecond, op.Decided)
 	m.ReadRound(time.Millisecond)
-	m.CheckpointDone(SnapshotCreate, time.Second, nil)
-	m.CheckpointDone(SnapshotSend, time.Second, errors.New("no"))
-	m.RequestDone(ZooKeeper, "getData", op.NoNode, time.Millisecond)
-	m.RequestDone(WebSocket, "term", op.StaleToken, time.Millisecond) // a question, not a write
+	m.CheckpointDone("create", time.Second, nil)
+	m.CheckpointDone("send", time.Second, errors.New("no"))
+	m.RequestDone(metrics.ZooKeeper, "getData", op.NoNode, time.Millisecond)
+	m.RequestDone(metrics.WebSocket, "term", op.StaleToken, time.Millisecond) // a question, not a write
 	m.WatchBegan(watch.Exact)()
 	m.CommitDone(time.Millisecond)
 	m.RoundTrip("n2", time.Millisecond)

@@ -76,14 +76,14 @@ func New(c Config) (*Server, error) {
 		c.Guard = NewGuard(c)
 	}
 	s := &Server{
-		backend: c.Backend, name: c.Name, log: c.Logger, now: c.Now, limits: c.Limits, metrics: c.Metrics.Metrics,
+		backend: c.Backend, name: c.Name, log: c.Logger, now: c.Now, limits: c.Limits, metrics: c.Metrics,
 		guard: c.Guard, frontend: c.Guard.Frontend(), audit: c.Guard.Audit(),
 		version: c.Version, platform: c.Platform, servedBy: []string{c.Name}, settings: c.Settings, examine: c.Examine,
 		origins: http.NewCrossOriginProtection(), pages: map[string]bool{}, ids: rand.Text()[:8],
 		networked: c.Networked, development: c.Development, noFastPath: c.NoFastPath, builds: make(chan struct{}, maxBuilds()),
 	}
 	s.tags.Events = s.backend
-	s.vitals = &vitals.Recorder{Member: s.backend, Metrics: s.metrics, Now: s.now, Renamed: s.guard.Renamed, Use: s.guard.Use}
+	s.vitals = &vitals.Recorder{Member: s.backend, Metrics: s.metrics, Now: s.now, Use: s.guard.Use}
 	for _, origin := range c.AllowedOrigins {
 		origin = canonicalOrigin(origin)
 		s.pages[origin] = true

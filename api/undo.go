@@ -15,7 +15,6 @@ import (
 	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/audit"
-	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/past"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/internal/front/undo"
@@ -97,7 +96,7 @@ const continueWithin = time.Hour
 
 // applyUndo keeps the undo's own writes from pushing the rest of its nodes out of the journal.
 func (c *call) applyUndo(u *undo.Undo, progress func(done, all int)) (report *undo.Report, err error) {
-	if j := c.s.backend.(frontend.JournalKeeper).Journal(); j != nil {
+	if j := c.s.backend.Journal(); j != nil {
 		end := j.Stretch()
 		defer func() {
 			if err != nil && report.Steps > 0 {

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"strings"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -10,26 +9,15 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Upgrader is an optional interface of a [Backend], for a state that has versions.
-type Upgrader interface {
-	// Upgrade raises the state to the newest version that this member supports, and waits until that is done. If connected
-	// members don't support that version, it returns their names and changes nothing.
-	Upgrade(ctx context.Context) (older []string, err error)
-}
-
 // raiseStateVersion raises the state version now, for an operator who doesn't wait until the cluster does it. This requires the
 // permission Admin on the root, because members of an older release can't start afterwards.
 func (c *call) raiseStateVersion(*spec.None) error {
 	if err := c.mayAdminister(); err != nil {
 		return err
 	}
-	backend, ok := c.s.backend.(Upgrader)
-	if !ok {
-		return op.Errorf(op.Unsupported, "the state of this service has no versions")
-	}
 	ctx, cancel := c.withTimeout()
 	defer cancel()
-	older, err := backend.Upgrade(ctx)
+	older, err := c.s.backend.Upgrade(ctx)
 	if err != nil { // it may still take effect
 		c.s.guard.Record(&c.who, audit.Action{Op: "upgrade"}, &op.Result{Err: problem.Of(err).What})
 		return err

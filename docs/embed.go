@@ -6,5 +6,5 @@ import "embed"
 
 // Pages has the pages for users, their table of contents, and the table of moved text.
 //
-//go:embed *.md moved.txt
+//go:embed *.md
 var Pages embed.FS

@@ -67,7 +67,6 @@
 //	checkpoint   writes and loads a state
 //	writetree    writes its nodes; loadtree loads them, and loadjobs hashes them on another core
 //	digest       the hash of a state
-//	deprecated   released names that coord no longer uses
 //
 // # Limitations
 //

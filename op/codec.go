@@ -52,11 +52,6 @@ func (x *Batch) format() uint8 {
 	return FormatVersion
 }
 
-// AppendBatchHeader is [Batch.AppendHeader] for a batch without Earliest and Latest.
-func AppendBatchHeader(b []byte, wall Time, age uint64, n int) []byte {
-	return (&Batch{Wall: wall, Age: age}).AppendHeader(b, n)
-}
-
 // DecodeBatch decodes a log entry. The batch aliases p. An error other than ErrFormat means that p is damaged.
 func DecodeBatch(p []byte) (*Batch, error) {
 	d := newDecoder(p)

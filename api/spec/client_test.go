@@ -1,7 +1,6 @@
 package spec_test
 
 import (
-	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -60,13 +59,4 @@ func TestNodesByStructures(t *testing.T) {
 		}
 	}
 	ask(t, c, spec.Livez, spec.None{})
-}
-
-// TestMayStopWithoutParameters: a program for release 0.5 passes a None, although the route now has parameters.
-func TestMayStopWithoutParameters(t *testing.T) {
-	c := coordtest.Start(t, 1).Client(t)
-	_, _, err := coord.Ask(t.Context(), c, spec.MayStop, &spec.None{})
-	if !errors.Is(err, coord.ErrDenied) {
-		t.Errorf("got %v; want that the request reaches the route, which is only for administrators", err)
-	}
 }

@@ -29,7 +29,7 @@ var (
 		Detail:  "This fails with `precondition_failed` if the member is down, behind, or a learner.",
 		Answer:  "The members, after the transfer.",
 	})
-	MayStopWith = newRoute[health.StopRequest, health.StopVerdict](Info{
+	MayStop = newRoute[health.StopRequest, health.StopVerdict](Info{
 		Method: "POST", Path: "/v1/cluster/may-stop", ID: "mayStop", Needs: Administrator, Headers: Headers{Repeatable: true},
 		Summary: "Ask whether this member may stop",
 		Detail: "Permission to stop means that a majority remains unless the response has `outage`, that the member can start again, and that its " +
@@ -38,14 +38,6 @@ var (
 		Answer: "The verdict.",
 	})
 )
-
-// MayStop is MayStopWith for a caller that gives no parameters.
-var MayStop = Route[None, health.StopVerdict]{withoutParameters(*MayStopWith.Info)}
-
-func withoutParameters(i Info) *Info {
-	i.In = nil
-	return &i
-}
 
 // MemberName names a member.
 type MemberName struct {

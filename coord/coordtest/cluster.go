@@ -16,6 +16,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -289,14 +290,14 @@ func (n *node) start() {
 		n.c.t.Fatalf("coordtest: member %d is already running", n.index)
 	}
 	log := n.c.cfg.log.With("member", n.name)
-	metrics := api.NewMetrics()
+	metrics := metrics.New()
 	var disk vfs.FS = n.fs
 	if n.c.cfg.disk != nil {
 		disk = n.c.cfg.disk(n.index, disk)
 	}
 	m, err := member.Open(member.Config{
 		Name: n.name, Memory: true, Members: n.c.list()[:max(n.c.voters, n.index+1)], Listener: n.peers.open(), Dial: n.c.net.dialMember(n.index),
-		Logger: log, Observe: metrics.Metrics, Disk: storage.Options{FS: disk, Manifest: n.manifest.Open, SegmentBytes: 4 << 20},
+		Logger: log, Observe: metrics, Disk: storage.Options{FS: disk, Manifest: n.manifest.Open, SegmentBytes: 4 << 20},
 		JournalBytes: 4 << 20,
 	})
 	if err != nil {

@@ -29,6 +29,7 @@ import (
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/cluster/peer"
+	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/health"
 	"github.com/coord-kv/coord/op"
@@ -76,7 +77,7 @@ func serveMember(t *testing.T, history watch.Limits, changes ...func(*member.Con
 		t.Fatal(err)
 	}
 	frontEnd, err := api.New(api.Config{
-		Backend: m, Name: "n1", Version: "v0-test", Development: true, Logger: log, Metrics: api.NewMetrics(), Limits: api.Limits{HeaderTimeout: slowest},
+		Backend: m, Name: "n1", Version: "v0-test", Development: true, Logger: log, Metrics: metrics.New(), Limits: api.Limits{HeaderTimeout: slowest},
 	})
 	if err != nil {
 		t.Fatal(err)

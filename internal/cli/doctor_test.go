@@ -314,17 +314,6 @@ var doctorDrills = map[string]struct {
 		}
 		d.findsNothing()
 	}},
-	"subject": {1, nil, func(d *drill) {
-		d.must("coord rules set / x509:CN=ops=admin")
-		d.must("coord rules set /pay x509:CN=ann=write")
-		d.do(&op.Create{Path: "/team", ACL: []op.ACL{{Perms: op.Read, Scheme: "x509", ID: "CN=bob,O=x"}}})
-		d.findsNothing()
-		d.connectAs(pkix.AttributeTypeAndValue{Type: commonName, Value: "1"}, pkix.AttributeTypeAndValue{Type: commonName, Value: "ann"})
-		d.connectAs(pkix.AttributeTypeAndValue{Type: commonName, Value: "bob"}, pkix.AttributeTypeAndValue{Type: organization, Value: "x"})
-		d.finds(2, "warning [subject] x509:CN=ann,CN=1 is named x509:CN=ann, …drops a part…: the rule of /pay\n"+
-			"note [subject] x509:O=x,CN=bob is named x509:CN=bob,O=x, …still matches: the ACL of /team")
-		d.must("coord rules set /pay x509:CN=ann=write x509:CN=ann,CN=1=write")
-	}},
 	"versions": {3, nil, func(d *drill) {
 		for i, n := range d.nodes {
 			n.halt()

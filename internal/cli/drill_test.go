@@ -28,6 +28,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/internal/front/vitals"
 	"github.com/coord-kv/coord/internal/protocol/platform"
 	"github.com/coord-kv/coord/op"
@@ -139,8 +140,8 @@ func (d *drill) startAll() {
 
 func (d *drill) start(n *drillNode) {
 	var err error
-	n.front.Metrics = api.NewMetrics()
-	n.cfg.Observe, n.cfg.Listener = n.front.Metrics.Metrics, d.listen(n, ":7071")
+	n.front.Metrics = metrics.New()
+	n.cfg.Observe, n.cfg.Listener = n.front.Metrics, d.listen(n, ":7071")
 	n.Member, err = member.Open(n.cfg)
 	d.check(err)
 	n.front.Backend = n.Member

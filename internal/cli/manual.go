@@ -22,7 +22,7 @@ func newManual(stdio command.Stdio) *cobra.Command {
 part of the program, so this needs no cluster and no network.
 
 PAGE may also be a title, the target of a link, such as backup.md#restore-a-cluster, or the runbook_url of an alert.
-Links of earlier releases lead to the text's new place. In the changelog, SECTION may be the number of a release.
+In the changelog, SECTION may be the number of a release.
 
 A typo in PAGE is forgiven. Other words are a search, which may be a whole question: the command lists the ten sections
 that match best, and exits with 3. The search leaves out the changelog. Put -- before a question that has a flag.
@@ -51,12 +51,11 @@ func readManual(args []string) (string, error) {
 	file, anchor, _ := strings.Cut(args[0], "#")
 	file, _, _ = strings.Cut(file, "?") // the site's search adds a query to its links
 	name, rest := manual.Name(file), strings.Fields(anchor+" "+strings.Join(args[1:], " "))
-	moved := readMoved()
 
 	// A word may name one page and begin the title of another, so the section decides.
 	named := place{name, rest}
-	for _, p := range append([]place{named}, placesByTitle(append([]string{file}, rest...), moved)...) {
-		if text := p.follow(moved).text(); text != "" {
+	for _, p := range append([]place{named}, placesByTitle(append([]string{file}, rest...))...) {
+		if text := p.text(); text != "" {
 			return text, nil
 		}
 	}

@@ -11,44 +11,23 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/manual"
 )
 
-// readMoved returns the table of docs/moved.txt: the new link for each old link or title.
-func readMoved() map[string]string {
-	table, _ := docs.Pages.ReadFile("moved.txt") // embedded
-
-	moved := map[string]string{}
-	for line := range strings.Lines(string(table)) {
-		if fields := strings.Fields(line); len(fields) == 2 && line[0] != '#' {
-			moved[fields[0]] = fields[1]
-		}
-	}
-	return moved
-}
-
-// follow returns the place to which the text has moved, or else p.
-func (p place) follow(moved map[string]string) place {
-	file := p.page + ".md"
-	if link := cmp.Or(moved[file+"#"+p.anchor()], moved[file]); link != "" {
-		return linkedPlace(link)
-	}
-	return p
-}
-
-func linkedPlace(link string) place {
-	file, anchor, _ := strings.Cut(link, "#")
-	return place{manual.Name(file), strings.Fields(anchor)}
+// pageOfWord has the words that would otherwise select no page, or a wrong one.
+var pageOfWord = map[string]string{
+	"application": "app-config", "counters": "barriers", "for": "runbooks", "groups": "barriers", "jobs": "cron",
+	"nodejs": "node", "nodes": "concepts", "service": "discovery", "share": "teams",
 }
 
 // placesByTitle returns what the words may name, the likeliest first. The first words are a title
 // or a name, in the singular or plural, and the others a section. The last resort is the only page
 // whose title has the first word, or else the only one whose topics have it.
-func placesByTitle(words []string, moved map[string]string) (places []place) {
+func placesByTitle(words []string) (places []place) {
 	const maxTitleWords = 20 // without it, the time would grow with the square of a pasted text
 	titles := pageTitles()
 
 	for n := min(len(words), maxTitleWords); n > 0; n-- {
 		typed := slug(strings.Join(words[:n], " "))
-		if link := cmp.Or(moved[typed], moved[singular(typed)]); link != "" {
-			places = append(places, place{manual.Name(link), words[n:]})
+		if page := cmp.Or(pageOfWord[typed], pageOfWord[singular(typed)]); page != "" {
+			places = append(places, place{page, words[n:]})
 		}
 		for _, t := range titles {
 			if one := singulars(typed); one == singulars(t.page) || one == singulars(t.slug) || typed == t.slug+t.topics {

@@ -20,6 +20,7 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/internal/front/zk"
 	"github.com/coord-kv/coord/internal/protocol/acltext"
 	"github.com/coord-kv/coord/internal/protocol/borrowed"
@@ -247,10 +248,10 @@ func (r *roundTrip) post(target, body string) []byte {
 
 // dialZooKeeper gives the member a ZooKeeper port, and opens a session there.
 func (r *roundTrip) dialZooKeeper() {
-	log, metrics := slog.New(slog.DiscardHandler), api.NewMetrics()
+	log, metrics := slog.New(slog.DiscardHandler), metrics.New()
 	server := zk.New(zk.Config{
 		Options: zk.DefaultOptions(), Member: r.member, Log: log, Conditions: condition.NewList(log),
-		Metrics: metrics.Metrics, Limits: frontend.Limits(api.DefaultLimits()),
+		Metrics: metrics, Limits: frontend.Limits(api.DefaultLimits()),
 		Guard: api.NewGuard(api.Config{Backend: r.member, Metrics: metrics}),
 	})
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

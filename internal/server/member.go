@@ -128,8 +128,8 @@ func (s *server) logOf(spec Member) *slog.Logger {
 }
 
 // newMetrics returns the metrics of a member, with those of its process.
-func (s *server) newMetrics() *api.Metrics {
-	m := api.NewMetrics()
+func (s *server) newMetrics() *metrics.Metrics {
+	m := metrics.New()
 	m.ObserveDroppedLines("member", func() uint64 { return s.Spool.Dropped(spool.Log) })
 	m.ObserveDroppedLines("audit", func() uint64 { return s.Spool.Dropped(spool.Audit) })
 	if !s.Guest {
@@ -137,14 +137,6 @@ func (s *server) newMetrics() *api.Metrics {
 	}
 	return m
 }
-
-// The front ends find these by type assertions, which would fail in silence after a change of a method.
-var (
-	_ frontend.Abilities = (*member.Member)(nil)
-	_ api.BackupWriter   = (*member.Member)(nil)
-	_ api.Transferrer    = (*member.Member)(nil)
-	_ api.Upgrader       = (*member.Member)(nil)
-)
 
 func (s *server) open(spec Member) (*running, error) {
 	ln, err := spec.listen()
@@ -248,10 +240,10 @@ func (s *server) settings(spec Member, journalBytes int64) []api.Setting {
 	return all
 }
 
-func (s *server) memberConfig(spec Member, log *slog.Logger, metrics *api.Metrics) member.Config {
+func (s *server) memberConfig(spec Member, log *slog.Logger, metrics *metrics.Metrics) member.Config {
 	c := member.Config{
 		Name: spec.Name, Dir: spec.Dir, Memory: spec.Memory, Members: spec.Cluster, Listener: spec.Peers,
-		Logger: log, Conditions: spec.conditions, Observe: metrics.Metrics, History: s.historyLimits(), AcceptCutTail: s.Options.AcceptCutTail,
+		Logger: log, Conditions: spec.conditions, Observe: metrics, History: s.historyLimits(), AcceptCutTail: s.Options.AcceptCutTail,
 		JoinOnly: func() error { return s.joinOnly(spec) }, JournalBytes: s.Options.JournalBytes, OldStateBytes: s.oldStateBytes(),
 		Replica: replica.Config{
 			Tick: s.Options.Tick, ElectionTicks: s.Options.ElectionTicks(), MinFreeSpace: s.Options.SpaceMark, RequestTimeout: s.Options.Limits.RequestTimeout,
@@ -312,7 +304,7 @@ func (r *running) close() {
 }
 
 // backupSchedule returns the schedule of a member, or nil without backup-dir.
-func (s *server) backupSchedule(spec Member, member backup.Source, metrics *api.Metrics) *backup.Schedule {
+func (s *server) backupSchedule(spec Member, member backup.Source, metrics *metrics.Metrics) *backup.Schedule {
 	if s.Options.BackupDir == "" {
 		return nil
 	}

@@ -93,7 +93,7 @@ func startDev(t *testing.T) string {
 		t.Fatal(err)
 	}
 	dev := &process{name: "dev", http: "127.0.0.1:" + port}
-	run(t, nil, binary, "dev", "--memory", "--port", port)
+	run(t, nil, binary, "dev", "--memory", "--listen", "127.0.0.1:"+port)
 	(&cluster{t: t}).waitReady(dev)
 	return "http://" + dev.http
 }

@@ -131,5 +131,5 @@ func mayPass(err error) bool {
 func askToStop(ctx context.Context, a *command.Invocation, ask health.StopRequest) (*health.StopVerdict, error) {
 	ctx, cancel := context.WithTimeout(ctx, oneLook)
 	defer cancel()
-	return command.AskMember(ctx, a.Globals, a.Endpoints[0], spec.MayStopWith, &ask)
+	return command.AskMember(ctx, a.Globals, a.Endpoints[0], spec.MayStop, &ask)
 }

@@ -40,7 +40,7 @@ func ScriptLocks() (locks []ScriptLock) {
 // lack a broken lock, and include the locks of parallel jobs.
 type Grants struct {
 	Session, Endpoints string
-	Cluster            uint64 `json:",omitempty"` // 0 from a command of release 0.10
+	Cluster            uint64 `json:",omitempty"`
 	SecretFile         string `json:",omitempty"` // the command itself doesn't know it, so its program adds it
 	Locks              []ScriptLock
 }

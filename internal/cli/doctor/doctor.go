@@ -53,7 +53,7 @@ var checks = []struct {
 	run  func(*Cluster) []health.Finding
 }{
 	{"quorum", quorum}, {"disk-space", diskSpace}, {"memory", memory}, {"restarts", restarts},
-	{"lag", lag}, {"token", tokens}, {"subject", subjects}, {"config-key", configKeys}, {"clock", clocks},
+	{"lag", lag}, {"token", tokens}, {"config-key", configKeys}, {"clock", clocks},
 	{"lock-waiters", lockWaiters}, {"polling", polling}, {"busy-writer", busyWriters}, {"account-limit", accountLimits},
 	{"versions", versions}, {"backup", backups}, {"history", histories},
 	{"retries", retryLimits}, {"lock-schemes", lockSchemes}, {"imported-sessions", importedSessions}, {"incomplete", incomplete},

@@ -28,7 +28,7 @@ func TestDevZooKeeperPort(t *testing.T) {
 	}{
 		{standard: free, open: true},
 		{standard: taken, warned: true},
-		{standard: free, args: "--port 7171"},
+		{standard: free, args: "--listen 7171"},
 		{standard: free, args: "--zk-listen " + taken, fails: true},
 	} {
 		o, flags := &devOptions{cfg: config.New()}, pflag.NewFlagSet("dev", pflag.ContinueOnError)

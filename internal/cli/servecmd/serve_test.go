@@ -49,7 +49,7 @@ func TestDevAfterFailure(t *testing.T) {
 	o := &devOptions{members: 3, dataDir: t.TempDir(), port: taken.Addr().(*net.TCPAddr).Port - 1}
 	c := newDev(command.Stdio{Out: io.Discard, Err: io.Discard})
 	c.SetErr(io.Discard)
-	c.SetArgs([]string{"--members", "3", "--data", o.dataDir, "--port", strconv.Itoa(o.port)})
+	c.SetArgs([]string{"--members", "3", "--data-dir", o.dataDir, "--listen", strconv.Itoa(o.port)})
 	e, ok := errors.AsType[*command.Error](c.ExecuteContext(t.Context()))
 	if !ok || e.Code != command.ExitOther || !strings.Contains(e.Why, "another process listens there") {
 		t.Fatalf("it ends with %+v", e)
@@ -86,19 +86,15 @@ func TestDevAddress(t *testing.T) {
 	}
 }
 
-// TestDevNames: coord dev takes the names of coord serve, and its older ones, as flags and as variables.
+// TestDevNames: coord dev takes the names of coord serve, as flags and as variables.
 func TestDevNames(t *testing.T) {
 	for _, test := range []struct {
 		args, env []string
 		want      string
 	}{
 		{nil, nil, "coord.data 127.0.0.1:7070"},
-		{[]string{"--data", "d", "--port", "7080"}, nil, "d 127.0.0.1:7080"},
 		{[]string{"--data-dir", "d", "--listen", ":7080"}, nil, "d :7080"},
-		{nil, []string{"COORD_DATA=d", "COORD_PORT=7080"}, "d 127.0.0.1:7080"},
 		{nil, []string{"COORD_DATA_DIR=d", "COORD_LISTEN=:7080"}, "d :7080"},
-		{[]string{"--port", "7080"}, []string{"COORD_PORT=7090", "COORD_LISTEN=:7090"}, "coord.data 127.0.0.1:7080"},
-		{nil, []string{"COORD_PORT=tcp://10.0.0.1:7070"}, "coord.data 127.0.0.1:7070"},
 	} {
 		t.Run(fmt.Sprint(test.args, test.env), func(t *testing.T) {
 			for _, v := range test.env {
@@ -106,7 +102,7 @@ func TestDevNames(t *testing.T) {
 				t.Setenv(name, value)
 			}
 			f := newDev(command.Stdio{}).Flags()
-			if err := errors.Join(f.Parse(test.args), fromOldNames(f), command.FromEnvironment(f)); err != nil {
+			if err := errors.Join(f.Parse(test.args), command.FromEnvironment(f)); err != nil {
 				t.Fatal(err)
 			}
 			if got := f.Lookup("data-dir").Value.String() + " " + f.Lookup("listen").Value.String(); got != test.want {

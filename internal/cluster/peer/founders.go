@@ -71,9 +71,6 @@ func (n *Network) Founders(ctx context.Context, mine PeerInfo, list []Member, st
 // askVersion returns the highest state version that the member at addr may support.
 func askVersion(ctx context.Context, dial Dial, addr, self string) (uint32, error) {
 	body, err := ask(ctx, dial, addr, openVersion, []byte(self))
-	if _, refused := errors.AsType[*RefusedError](err); refused {
-		return 0, nil // as releases up to 0.3 do
-	}
 	if err != nil {
 		return 0, err
 	}

@@ -262,15 +262,3 @@ func TestOnlyNamesAreReplacedBySource(t *testing.T) {
 		}
 	}
 }
-
-// TestVersionOfAnOlderRelease: releases up to 0.3 refuse the question.
-func TestVersionOfAnOlderRelease(t *testing.T) {
-	stateVersion, err := askVersion(t.Context(), func(context.Context, string) (net.Conn, error) {
-		here, there := net.Pipe()
-		go func() { _, _ = readOpening(there); _ = refuse(there, "this member expects a greeting") }()
-		return here, nil
-	}, "n2:7071", "n1")
-	if stateVersion != 0 || err != nil {
-		t.Errorf("level %d, %v", stateVersion, err)
-	}
-}

@@ -3,9 +3,7 @@ package access
 import (
 	"cmp"
 	"crypto/tls"
-	"maps"
 	"slices"
-	"sync"
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/frontend"
@@ -20,7 +18,6 @@ func (g *Guard) Certify(c *Caller, state *tls.ConnectionState) {
 	}
 	names, stateVersion := certid.Of(state.PeerCertificates[0]), fsm.MaxLevel
 	if names.Old != names.ID || names.Partial {
-		g.renamed.add(names)
 		// Without a state, the newest version applies, which grants the fewest identities.
 		stateVersion = cmp.Or(g.StateVersion(), fsm.MaxLevel)
 	}
@@ -67,32 +64,4 @@ func (c *Caller) translate(list []op.ACL) []op.ACL {
 		return resolved
 	}
 	return list // the state machine refuses it
-}
-
-// maxRenamed is the number of certificates that a member remembers for coord doctor.
-const maxRenamed = 1000
-
-// renamed has the certificates of callers whose old text isn't their identity. A stored text doesn't show whether it drops a part
-// of a subject: only the certificate does.
-type renamed struct {
-	mu   sync.Mutex
-	byID map[string]certid.Names
-}
-
-func (r *renamed) add(n certid.Names) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.byID == nil {
-		r.byID = map[string]certid.Names{}
-	}
-	if len(r.byID) < maxRenamed {
-		r.byID[n.ID] = n
-	}
-}
-
-// Renamed returns the certificates that callers have used since the member started, and whose old text isn't their identity.
-func (g *Guard) Renamed() []certid.Names {
-	g.renamed.mu.Lock()
-	defer g.renamed.mu.Unlock()
-	return slices.Collect(maps.Values(g.renamed.byID))
 }

@@ -37,6 +37,7 @@ type Member interface {
 	Do(ctx context.Context, r *op.Request) *op.Result
 	View(ctx context.Context, o op.ReadOptions) (*fsm.View, op.ReadInfo, error)
 	ViewNow(o op.ReadOptions) (v *fsm.View, info op.ReadInfo, err error, ok bool)
+	Access() *fsm.Access
 }
 
 // Config configures a Guard. All fields are required, except the flags.
@@ -61,7 +62,6 @@ type Guard struct {
 	flows     flows
 	followers followers
 	strangers strangers
-	renamed   renamed
 	version   atomic.Uint32 // see StateVersion
 }
 
@@ -113,13 +113,7 @@ var unloaded = fsm.New().Access()
 // Current returns the newest accounts and rules that the member has, without waiting. A member that can, provides them
 // even if it doesn't serve: operators need its status most when there is no leader.
 func (g *Guard) Current() *fsm.Access {
-	if m, ok := g.cfg.Member.(frontend.AccessProvider); ok {
-		return cmp.Or(m.Access(), unloaded)
-	}
-	if v := g.stateNow(); v != nil {
-		return v.Access()
-	}
-	return unloaded
+	return cmp.Or(g.cfg.Member.Access(), unloaded)
 }
 
 // newest returns the accounts and rules of a linearizable read. Every refusal is checked against them, because another

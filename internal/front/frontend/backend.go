@@ -9,8 +9,7 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-// Backend is the member, as every front end uses it. Its methods may be called concurrently. It is a part of api.Backend, which
-// other programs implement, so it can't get more methods.
+// Backend is the member, as every front end uses it. Its methods may be called concurrently.
 type Backend interface {
 	// View returns a state that is as fresh as o says. It waits for that until ctx ends. It must be cheap for Eventual.
 	View(ctx context.Context, o op.ReadOptions) (*fsm.View, op.ReadInfo, error)
@@ -35,4 +34,15 @@ type Backend interface {
 	// FollowSession calls told with the state of the session, and again whenever this member applies that it was attached, got
 	// another timeout, or ended, until stop is called. told must not block.
 	FollowSession(id op.SessionID, told func(fsm.SessionChange)) (stop func())
+
+	// Stale reports why the member can't serve current data.
+	Stale() (why *op.Error, changed <-chan struct{})
+	// NewSubmitter returns a Submitter that passes its results to done.
+	NewSubmitter(done func(*op.Result)) Submitter
+	// KeepAliveHeard is KeepAliveLater for a keep-alive that arrived some time ago. The session's timeout counts from then.
+	KeepAliveHeard(id op.SessionID, ago time.Duration, done func(error), timeout func(time.Duration, error))
+	// Access returns the accounts and rules, even while the member doesn't serve.
+	Access() *fsm.Access
+	// StateMemory returns the bytes that the state takes in memory.
+	StateMemory() int64
 }

@@ -88,8 +88,8 @@ type Frontend struct {
 	OldStates OldStates
 	Closable  Closable
 
-	exempt    []*Pool       // that don't count in Memory
-	member    StaleReporter // may be nil
+	exempt    []*Pool // that don't count in Memory
+	member    Backend // may be nil
 	super     string
 	hosts     hostList
 	catchUp   chan struct{} // has a place for each processor that may do such work
@@ -145,11 +145,11 @@ func New(c Config) *Frontend {
 	f.OldStates = OldStates{Limit: b.OldStates, backend: c.Backend, log: c.Logger, readers: map[*reader]struct{}{}}
 	f.Closable = Closable{began: time.Now(), conns: map[*Conn]struct{}{}}
 	f.SetPressure(budget.Roomy)
-	if member, ok := c.Backend.(StateSizer); ok {
-		f.borrowFrom(member, b)
+	if c.Backend != nil {
+		f.borrowFrom(c.Backend, b)
 	}
 	f.Spare.places = SparePlaces(int(f.Conns.Total))
-	f.member, _ = c.Backend.(StaleReporter)
+	f.member = c.Backend
 	for _, p := range append(f.Pools(), f.Rooms) {
 		p.Logger, p.Refused = c.Logger, func() { c.Refused("overload") }
 	}

@@ -31,7 +31,7 @@ func WatchesOf(memory int64) int {
 
 // borrowFrom lets clients use the memory that the member's data leaves free. One client alone stays within the clients' own part, so
 // that its leak takes nothing from the data.
-func (f *Frontend) borrowFrom(member StateSizer, b budget.Budget) {
+func (f *Frontend) borrowFrom(member Backend, b budget.Budget) {
 	f.Memory.Lent = func() int64 { return b.Lendable(member.StateMemory()) }
 	f.Memory.Max = b.Clients - forConnections(b.Clients)
 }

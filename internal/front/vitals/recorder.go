@@ -11,7 +11,6 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/metrics"
-	"github.com/coord-kv/coord/internal/protocol/certid"
 	"github.com/coord-kv/coord/internal/protocol/health"
 	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/op"
@@ -36,7 +35,6 @@ type Recorder struct {
 	Member  Member
 	Metrics *metrics.Metrics
 	Now     func() time.Time                        // the wall clock
-	Renamed func() []certid.Names                   // see access.Guard.Renamed
 	Use     func(*fsm.View, string) room.AccountUse // see access.Guard.Use
 	Past    Past                                    // observes the state once a second
 	fullest fullest
@@ -176,7 +174,6 @@ func (r *Recorder) Report(auth []op.Identity) *health.Vitals {
 		v.BusyWriters = c.busyWriters(r.Metrics.BusyWriters())
 		v.ExposedKeys = c.exposedKeys()
 		v.Retries = c.retryUse()
-		v.OldSubjects = c.oldSubjects(r.Renamed())
 		if c.administers() {
 			v.Accounts = r.FullestAccounts()
 		}

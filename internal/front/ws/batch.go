@@ -33,7 +33,6 @@ type batch struct {
 	woken      []postponed   // the other part of the backlog: watches with events
 	wokenFirst bool
 	postponed  int // number of requests in backlog
-	pongs      heldPongs
 
 	replays []*subscription // those that wait for their turn
 
@@ -42,8 +41,7 @@ type batch struct {
 
 	at time.Duration // when the latest responses were appended; 0 if the clock wasn't read yet
 
-	knowsLeader, leads  bool // whether this member leads; asked once for each message
-	knowsTerms, resigns bool // the result of mustResign; asked once for each queue
+	knowsLeader, leads bool // whether this member leads; asked once for each message
 
 	// Reused for each response.
 	reply frame.Reply
@@ -110,9 +108,6 @@ func (c *conn) sendQueue(q *queue, last bool) error {
 	}
 	q.frames = nil
 
-	if c.out.isCongested() {
-		c.noteLosses()
-	}
 	if !last {
 		if err := c.newsFirst(q); err != nil {
 			return err
@@ -191,9 +186,6 @@ func (c *conn) flush() error {
 	}
 	if c.mustHandOver(len(p)) {
 		return errHandOver
-	}
-	if len(p) >= frontend.LargeAnswer && c.out.pongs.owned == nil {
-		c.noteLosses()
 	}
 	if len(p) > smallBytes {
 		defer c.wrote(c.s.uptime())

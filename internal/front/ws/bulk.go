@@ -16,7 +16,7 @@ import (
 //   - The reader leaves slow writes to the senders, so that it goes on reading pings.
 //   - On a congested connection, large output waits in a backlog, and all other output overtakes it.
 //
-// heldpongs.go says when a pong doesn't overtake. A JSON connection never counts as congested,
+// A JSON connection never counts as congested,
 // because its client may rely on the order: a postponed read would be older than an event before
 // it, or else see a write that was sent after it. The Go client's parallel calls have no order.
 
@@ -97,9 +97,6 @@ func (c *conn) newsFirst(q *queue) error {
 func (c *conn) postponeAnswer(r *request) bool {
 	if !c.out.isCongested() {
 		return false
-	}
-	if c.holdPong(r) {
-		return true
 	}
 	if !c.isBulk(r) {
 		if _, ok := r.frame.(*frame.Read); ok {
@@ -245,9 +242,6 @@ func (c *conn) sendBacklog(last bool) error {
 		}
 	}
 
-	if err := c.releasePongs(); err != nil {
-		return err
-	}
 	return c.flush()
 }
 
@@ -284,9 +278,6 @@ func (c *conn) refresh(r *request) {
 // unanswered returns the requests in the batch whose responses aren't encoded.
 func (b *batch) unanswered() []*request {
 	all := b.rest.answers
-	for _, p := range b.pongs.list {
-		all = append(all, p.r)
-	}
 	for _, p := range b.backlog {
 		if p.answer != nil {
 			all = append(all, p.answer)

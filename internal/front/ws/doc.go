@@ -12,7 +12,7 @@
 //	sequence.go tells a repeated write from one that takes the number of a refused write
 //	txnroom.go  lets a transaction wait for room for its response
 //	output.go   queues what is ready, and decides who sends it; batch.go encodes and writes it
-//	bulk.go     lets pings and other small messages pass a long download; heldpongs.go says when not
+//	bulk.go     lets pings and other small messages pass a long download
 //	watch.go    keeps the watches, and delivers their events; await.go is a read that waits for one event
 //	replay.go   lets all other output pass the watches that are catching up
 //	recipes.go  runs locks, elections and services for JSON clients, with participant.go

@@ -136,7 +136,6 @@ func (c *conn) greet(f *frame.Hello) (*frame.Welcome, error) {
 	c.session.seq.used.Store(info.NextSeq - 1)
 	if f.Resume != nil {
 		c.session.resumedAt = res.Zxid
-		c.session.unsureUntil = c.s.uptime() + w.TTL
 	}
 	return w, nil
 }

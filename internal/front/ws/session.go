@@ -21,9 +21,8 @@ type session struct {
 	seq sequence
 
 	// Only the reader uses these.
-	resumedAt   op.Zxid       // of the attachment; 0 if the connection has opened the session
-	unsureUntil time.Duration // until then, the client may not know what it lost before it resumed
-	unfollow    func()        // ends the calls of sessionChanged; nil without a session
+	resumedAt op.Zxid // of the attachment; 0 if the connection has opened the session
+	unfollow  func()  // ends the calls of sessionChanged; nil without a session
 }
 
 // silence returns the time without a frame after which the client gets a ping.
@@ -151,9 +150,9 @@ func (k *keepAlive) send() {
 	case k == nil:
 	case len(k.Pings) == 0:
 		// Only a pong needs the session's timeout, which costs a linearizable read.
-		k.c.s.heard(k.c.session.ID(), k.Age, k.onDone, nil)
+		k.c.s.backend.KeepAliveHeard(k.c.session.ID(), k.Age, k.onDone, nil)
 	default:
-		k.c.s.heard(k.c.session.ID(), k.Age, k.onDone, k.onConfirm)
+		k.c.s.backend.KeepAliveHeard(k.c.session.ID(), k.Age, k.onDone, k.onConfirm)
 	}
 }
 

@@ -93,7 +93,7 @@ func (c *conn) doLater(r *request, req op.Request) {
 	}
 
 	if r.submit == nil {
-		r.submit = frontend.NewSubmitter(c.s.backend, r.decided)
+		r.submit = c.s.backend.NewSubmitter(r.decided)
 	}
 	c.abandonable(r, r.submit(req))
 }

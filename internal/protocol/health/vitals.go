@@ -31,7 +31,6 @@ type Vitals struct {
 	Tokens       []TokenExpiry `json:"tokens,omitempty" doc:"the tokens that have an expiry time"`
 	Restricted   bool          `json:"restricted,omitempty" doc:"the caller is no administrator"`
 	TokensHidden bool          `json:"tokens_hidden,omitempty" doc:"there are accounts, but only administrators see their tokens"`
-	OldSubjects  []OldSubject  `json:"old_subjects,omitempty" doc:"up to 200 entries of rules and ACLs that name a client's certificate only as release 0.2 did"`
 
 	Accounts map[string]room.AccountUse `json:"accounts,omitempty" doc:"by name, the 10 accounts that are closest to each of their limits; only for administrators"`
 	Retries  room.RetryUse              `json:"retries,omitzero" doc:"the clients that are closest to the limits of the responses that are kept for retries"`
@@ -51,15 +50,6 @@ type Vitals struct {
 type Recurrence struct {
 	Last  op.MemberCondition `json:"last" doc:"the condition as it was the last time"`
 	Times int                `json:"times" doc:"how often the member has noticed it in the last two hours"`
-}
-
-// OldSubject is an entry of a rule or an ACL that names a certificate by an old text of its subject.
-type OldSubject struct {
-	Path     string `json:"path,omitempty" doc:"absent, like the texts, if the caller may not read the node"`
-	Rule     bool   `json:"rule" doc:"the entry is in the rule of the path; otherwise in the node's ACL"`
-	Text     string `json:"text,omitempty" doc:"the id of the entry"`
-	Identity string `json:"identity,omitempty" doc:"the id of the certificate"`
-	Partial  bool   `json:"partial" doc:"the text drops a part of the subject, and doesn't match from state version 3 on"`
 }
 
 // ExposedKey is a key of a configuration that has its own rule or ACL, although the versions show its value.

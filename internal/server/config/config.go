@@ -80,7 +80,6 @@ type Config struct {
 	Limits           api.Limits
 
 	origins     map[string]string // where each option was set, by its name; for messages
-	byOldName   map[string]string // the values that were given by old names, by the option's name
 	withoutFile *Config           // the defaults, flags and variables; nil without a file
 }
 
@@ -103,7 +102,6 @@ func New() *Config {
 		Limits:           limits,
 		ZooKeeper:        ZooKeeper{Options: zk.DefaultOptions(), ClientAuth: "need", KerberosService: "zookeeper"},
 		origins:          map[string]string{},
-		byOldName:        map[string]string{},
 	}
 }
 
@@ -116,8 +114,6 @@ type Option struct {
 	Range    string      // allowed values, if the type doesn't say it
 	FlagOnly bool        // can't be set in the file
 	Shared   bool        // must be the same on all members
-
-	newName string // not empty in the row of an old name
 }
 
 // Env returns the name of the option's environment variable.
@@ -294,8 +290,7 @@ const GroupAnnotation = "group"
 // their groups.
 func (c *Config) Register(flags *pflag.FlagSet, names ...string) {
 	flags.SortFlags = false
-	flags.SetNormalizeFunc(sameName)
-	for _, o := range c.withOldNames() {
+	for _, o := range c.Options() {
 		if len(names) > 0 && !slices.Contains(names, o.Name) {
 			continue
 		}
@@ -304,7 +299,6 @@ func (c *Config) Register(flags *pflag.FlagSet, names ...string) {
 			help += " (" + o.Range + ")"
 		}
 		f := flags.VarPF(o.Value, o.Name, "", help)
-		f.Hidden = o.newName != ""
 		if len(names) == 0 {
 			f.Annotations = map[string][]string{GroupAnnotation: {o.Group}}
 		}
@@ -312,17 +306,6 @@ func (c *Config) Register(flags *pflag.FlagSet, names ...string) {
 			f.NoOptDefVal = "true"
 		}
 	}
-}
-
-// sameName makes --data an alias of --data-dir, and --port of --listen, because coord dev used these names.
-func sameName(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-	switch name {
-	case "data":
-		name = "data-dir"
-	case "port":
-		name = "listen"
-	}
-	return pflag.NormalizedName(name)
 }
 
 // Given returns the options that were set, as "name (where)", sorted. It has no values, because some are secret.
@@ -335,10 +318,10 @@ func (c *Config) Given() []string {
 	return given
 }
 
-// Effective returns the values of all options, and where each was set. The old names follow, because programs look them up.
+// Effective returns the values of all options, and where each was set.
 func (c *Config) Effective() (all []api.Setting) {
-	for _, o := range c.withOldNames() {
-		from := c.origins[cmp.Or(o.newName, o.Name)]
+	for _, o := range c.Options() {
+		from := c.origins[o.Name]
 		all = append(all, api.Setting{Name: o.Name, Value: o.Value.String(), From: cmp.Or(from, "default")})
 	}
 	return all

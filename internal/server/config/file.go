@@ -69,9 +69,6 @@ func CheckFile(name string) (*Config, error) {
 	}
 	c := New()
 	c.apply(f)
-	if err := c.mergeOldNames(); err != nil {
-		return nil, err
-	}
 	c.nameIfAlone()
 	return c, c.check()
 }
@@ -103,7 +100,7 @@ func readText(name string) ([]byte, error) {
 // parseFile parses the text of a file and checks all values. It doesn't decode the document into Go values, so that
 // aliases are rejected before they are expanded.
 func parseFile(name string, text []byte) (*file, error) {
-	p := &parser{file: &file{name: name}, options: New().withOldNames()}
+	p := &parser{file: &file{name: name}, options: New().Options()}
 	root, err := datafile.Document(name, text)
 	if err != nil {
 		p.unreadable(err)
@@ -235,7 +232,7 @@ func scalar(o Option, n *yaml.Node) (string, error) {
 func (p *parser) unknown(key string) string {
 	var names []string
 	for _, o := range p.options {
-		if !o.FlagOnly && o.newName == "" {
+		if !o.FlagOnly {
 			names = append(names, o.Name)
 		}
 	}

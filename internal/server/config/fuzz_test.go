@@ -19,7 +19,7 @@ func FuzzFile(f *testing.F) {
 	} {
 		f.Add([]byte(s))
 	}
-	options := New().withOldNames()
+	options := New().Options()
 	f.Fuzz(func(t *testing.T, text []byte) {
 		file, err := parseFile("f", text)
 		if err != nil {

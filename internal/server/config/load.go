@@ -29,7 +29,7 @@ const aloneName = "n1"
 // Register and parsed. An empty variable counts as not set, because Compose files set unset variables to "". The error
 // is an *Error.
 func (c *Config) Load(flags *pflag.FlagSet, env func(string) (string, bool)) error {
-	for _, o := range c.withOldNames() {
+	for _, o := range c.Options() {
 		if flags.Changed(o.Name) {
 			c.origins[o.Name] = "--" + o.Name
 		}
@@ -70,7 +70,6 @@ func (c *Config) Edited() (names []string, err error) {
 func (c *Config) clone() *Config {
 	copied := *c // setting a list replaces it, so the copies may share their lists
 	copied.origins = maps.Clone(c.origins)
-	copied.byOldName = maps.Clone(c.byOldName)
 	return &copied
 }
 
@@ -82,9 +81,6 @@ func (c *Config) complete() error {
 			return err
 		}
 		c.apply(f)
-	}
-	if err := c.mergeOldNames(); err != nil {
-		return err
 	}
 	c.nameIfAlone()
 	if missing := c.Missing(); len(missing) > 0 {
@@ -109,7 +105,7 @@ func (c *Config) nameIfAlone() {
 
 func (c *Config) fromEnvironment(env func(string) (string, bool)) error {
 	e := &Error{}
-	for _, o := range c.withOldNames() {
+	for _, o := range c.Options() {
 		v, _ := env(o.Env())
 		if v == "" || c.origins[o.Name] != "" {
 			continue
@@ -124,7 +120,7 @@ func (c *Config) fromEnvironment(env func(string) (string, bool)) error {
 
 // apply sets the options of the file that aren't set otherwise. All values of the file have been checked.
 func (c *Config) apply(f *file) {
-	options := c.withOldNames()
+	options := c.Options()
 	for _, s := range f.settings {
 		if c.origins[s.key] != "" {
 			continue
@@ -252,4 +248,9 @@ func exposed(addr string) bool {
 	host, _, _ := net.SplitHostPort(addr)
 	ip := net.ParseIP(host)
 	return host != "localhost" && (ip == nil || !ip.IsLoopback())
+}
+
+// find returns an option that exists.
+func find(options []Option, name string) Option {
+	return options[slices.IndexFunc(options, func(o Option) bool { return o.Name == name })]
 }

@@ -58,7 +58,6 @@ func (p *player) playFile(d *datadriven.TestData) string {
 	c := New()
 	f, _ := readFile(p.file)
 	c.apply(f)
-	c.mergeOldNames() // CheckFile has reported its error
 	return c.show() + fmt.Sprintln("missing", checked.Missing())
 }
 
@@ -114,12 +113,9 @@ func TestUnreadableFiles(t *testing.T) {
 // Every option has a help text, a group, a valid default and a unique name.
 func TestTable(t *testing.T) {
 	var names []string
-	for _, o := range New().withOldNames() {
+	for _, o := range New().Options() {
 		if o.Help == "" || o.Group == "" {
 			t.Errorf("%s: help %q, group %q; want both", o.Name, o.Help, o.Group)
-		}
-		if o.Shared && o.newName != "" {
-			t.Errorf("%s is renamed, but members of two releases compare it by its name", o.Name)
 		}
 		if v := o.Value.String(); v != "" {
 			if err := o.Value.Set(v); err != nil || o.Value.String() != v {
@@ -129,7 +125,7 @@ func TestTable(t *testing.T) {
 		names = append(names, o.Name)
 	}
 	slices.Sort(names)
-	if len(slices.Compact(names)) != len(New().withOldNames()) {
+	if len(slices.Compact(names)) != len(New().Options()) {
 		t.Error("two options have one name")
 	}
 	if err := New().check(); err != nil {
@@ -165,29 +161,8 @@ func TestEffective(t *testing.T) {
 		"election-timeout=1s --election-timeout", "max-subscriptions=5 --max-subscriptions",
 		"history-size=1GiB :4", "zk-max-watches=5 --max-subscriptions",
 	}
-	if !slices.Equal(got, want) || len(c.Effective()) != len(c.withOldNames()) {
+	if !slices.Equal(got, want) || len(c.Effective()) != len(c.Options()) {
 		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
-// A change of the file is noticed once, and a new name for the same value is no change.
-func TestEditedOldNames(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "c.yaml")
-	write := func(text string) {
-		if err := os.WriteFile(file, []byte("data-dir: d\n"+text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	write("history-size: 1GiB\nzk-max-watches: 5\n")
-	c, flags := New(), pflag.NewFlagSet("serve", pflag.ContinueOnError)
-	c.Register(flags)
-	env := map[string]string{"COORD_CONFIG": file, "COORD_RAISE_LEVEL_AFTER": "1h"}
-	if err := c.Load(flags, func(name string) (string, bool) { return env[name], true }); err != nil {
-		t.Fatal(err)
-	}
-	write("event-history-size: 1GiB\nzk-max-watches: 6\n")
-	if got, err := c.Edited(); err != nil || !slices.Equal(got, []string{"max-subscriptions"}) {
-		t.Errorf("Edited() = %q, %v; want only max-subscriptions", got, err)
 	}
 }
 

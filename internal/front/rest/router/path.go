@@ -78,7 +78,7 @@ func OriginalPath(arrived string, header []string) (string, error) {
 	if len(header) == 0 {
 		return arrived, nil
 	}
-	sent, _ := SplitRenewal(header[0])
+	sent := header[0]
 	if len(header) > 1 || !mayArriveAs(sent, arrived) {
 		return "", problem.WithHint(0, op.BadRequest, "A proxy must pass the path on as it is, apart from a prefix that it removes.",
 			"a proxy has changed the URL: its path is %.200q, but %s says that it was %.200q", arrived, spec.PathHeader, strings.Join(header, ", "))
