@@ -264,11 +264,7 @@ func (x *conn) CloseLeaseIfEmpty(id op.SessionID, dir string) {
 		defer x.close()
 	}
 
-	level := op.Eventual
-	if !handler.HasClaims(x.Guard) {
-		level = op.Linearizable
-	}
-	s, err := x.c.findSession(id, level)
+	s, err := x.c.findSession(id, op.Eventual)
 	if err != nil || s.EphemeralCount() > 0 {
 		return
 	}
@@ -280,7 +276,7 @@ func (x *conn) CloseLeaseIfEmpty(id op.SessionID, dir string) {
 		return
 	}
 
-	claim := handler.NewClaim(x.Guard)
+	claim := handler.NewClaim()
 	if err := x.endSession(false, claim); err != nil && err.Outcome != op.Decided {
 		x.c.s.log.Debug("couldn't end a session, which will expire", "session", id.String(), "error", err)
 	}

@@ -11,11 +11,8 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/suggest"
 	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/front/rest/bind"
-	"github.com/coord-kv/coord/internal/front/rest/router"
 	"github.com/coord-kv/coord/internal/protocol/encode"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -188,7 +185,7 @@ func (c *call) requestHash() (h [16]byte) {
 	part(c.r.URL.RawQuery)
 	for _, name := range [...]string{"If-Match", "If-None-Match", "Coord-Fencing-Token"} {
 		value := strings.Join(c.r.Header[name], ",")
-		if name == "Coord-Fencing-Token" && value != "" && handler.KeysIgnoreTokens(c.s.guard) {
+		if name == "Coord-Fencing-Token" {
 			value = "" // the next holder can repeat the request
 		}
 		part(value)
@@ -200,9 +197,6 @@ func (c *call) requestHash() (h [16]byte) {
 
 // keyedPath returns the path as coord's own clients write it, because a retry may arrive through a proxy that encodes it in another way.
 func (c *call) keyedPath() string {
-	if c.s.guard.StateVersion() < stateversion.KeysIgnoreEncoding {
-		return router.SentPath(c.r.URL)
-	}
 	r := c.route.spec
 	return r.URL(strings.SplitN(c.arg, "/", strings.Count(r.Path, "{"))...)
 }

@@ -159,15 +159,8 @@ func nodeChange(x *history.Record) spec.NodeChange {
 	return out
 }
 
-// clearHistory checks the state version first, so that the request doesn't enter the log of a state without a journal.
 func (c *call) clearHistory(in *spec.NodePath) error {
-	v, err := c.viewFor(op.Linearizable)
-	if err == nil {
-		err = past.Kept(v)
-	}
-	if err == nil {
-		_, err = c.propose(0, &op.ClearHistory{Path: in.Path})
-	}
+	_, err := c.propose(0, &op.ClearHistory{Path: in.Path})
 	if err == nil {
 		c.respondJSON(http.StatusOK, in)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
-	"slices"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
@@ -14,7 +13,6 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/acltext"
 	"github.com/coord-kv/coord/internal/protocol/encode"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -136,33 +134,8 @@ func (c *call) putNode(in *spec.NodeWrite) error {
 
 	// If the node differs, PUT must not just set its data: that could stay for ever, or be readable
 	// for everybody.
-	if c.s.guard.StateVersion() >= stateversion.CreateMatch {
-		o.Replace, o.Match = true, true
-	} else {
-		o.Replace = c.isAlready(o)
-	}
+	o.Replace, o.Match = true, true
 	return errcode.Explain(c.put(o), op.NodeExists, "%s%s, time to live or access control list", c.arg, errcode.OtherKind)
-}
-
-// isAlready checks op.Create.Match by a read, after which another client can still change the node.
-func (c *call) isAlready(o *op.Create) bool {
-	owner := op.SessionID(0)
-	if o.Kind == op.Ephemeral {
-		var err error
-		if owner, err = c.session(); err != nil {
-			return false
-		}
-	}
-	v, _, err := c.viewAt(op.ReadOptions{})
-	if err != nil {
-		return false
-	}
-	is := v.Read(&op.GetACL{Path: o.Path}, c.who.Auth)
-	if is.Err != nil || (o.Kind != op.Persistent && (is.Stat.Kind != o.Kind || is.Stat.TTL != o.TTL || is.Stat.EphemeralOwner != owner)) {
-		return false
-	}
-	list, ok := op.ResolveACL(o.ACL, c.who.Auth)
-	return o.ACL == nil || (ok && slices.Equal(list, is.ACL))
 }
 
 // creating are the parameters that only apply to a new node.

@@ -186,8 +186,8 @@ func audit(t *testing.T, m *machine) {
 	if packed != s.nodes.packed {
 		t.Errorf("the store counts %d packed nodes, want the recount %d", s.nodes.packed, packed)
 	}
-	if size := data + kept + texts + recordBytes*int64(seen+s.sessions.Len()); size != s.roughSize() {
-		t.Errorf("roughSize() = %d, want the recount %d", s.roughSize(), size)
+	if size := data + kept + texts; size != s.dataBytes+s.pathBytes+s.answerBytes+s.textBytes {
+		t.Errorf("the counted bytes differ from the recount %d", size)
 	}
 	if recount.nodeMemory != s.nodeMemory {
 		t.Errorf("the nodes count as %d bytes, want the recount %d", s.nodeMemory, recount.nodeMemory)

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -11,22 +10,12 @@ import (
 // The count depends on which nodes are packed, so members may differ in it, and no result may depend on it.
 
 // Size returns the memory that the state takes, in constant time.
-func (s *state) Size() int64 {
-	if s.stateVersion < stateversion.CountedMemory {
-		return s.roughSize()
-	}
-	return s.memory()
-}
+func (s *state) Size() int64 { return s.memory() }
 
 // Memory implements State. An old View keeps at most as much of its own as replaced has grown since.
 func (s *state) Memory() (size, replaced int64) { return s.memory(), s.replacedMemory }
 
-// roughSize is the count of earlier state versions. Their limits were chosen for it, so an upgrade alone must not change it.
-func (s *state) roughSize() int64 {
-	return s.dataBytes + s.pathBytes + s.answerBytes + s.textBytes + recordBytes*int64(s.nodes.Len()+s.sessions.Len())
-}
-
-// recordBytes is what roughSize counts for a node or session, without its path and data.
+// recordBytes is what a replaced node counts as, without its path and data.
 const recordBytes = 256
 
 // The memory of a record without its strings, including its part of the tables and indexes.

@@ -66,7 +66,7 @@ func observe(m *machine, b *op.Batch) observed {
 	}
 	o.Replaced = nil
 	o.digest, o.counts = m.Digest(), m.Counts()
-	o.size = m.roughSize()
+	o.size = m.dataBytes + m.pathBytes + m.answerBytes + m.textBytes
 	return o
 }
 

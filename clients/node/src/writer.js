@@ -12,7 +12,6 @@ import { Scope } from "./scope.js";
 
 const LEASE_MS = 60_000;
 const LEASE_KEYS = 10_000;
-const LEASE_VERSION = 8; // before this state version, keys outlive their lease and fill the cluster
 
 /** The routes that take a key, and mean the same in any session. */
 export const DATA_ROUTE = /^\/v1\/(nodes|txn|counters|config|queues\/[^/?]+\/(items|failed))\b/;
@@ -98,14 +97,10 @@ export class Writer {
     const { root, settings } = this.transport;
     const lease = new Lease(this.transport, root);
     try {
-      const status = { method: "GET", target: "/v1/cluster" };
-      const known = Boolean(this.#lease);
-      if (known || (await this.transport.call(root, status, end)).state_level >= LEASE_VERSION) {
-        // It needs no keep-alives, because its ttl outlasts the last retry of its last write.
-        await lease.open(LEASE_MS + 6 * settings.timeout, end, { optional: true });
-      }
+      // It needs no keep-alives, because its ttl outlasts the last retry of its last write.
+      await lease.open(LEASE_MS + 6 * settings.timeout, end, { optional: true });
     } catch (error) {
-      // A caller may be allowed to write, but not to read the status or open another lease.
+      // A caller may be allowed to write, but not to open another lease.
       const forbidden = ["denied", "unauthenticated", "quota_exceeded"].includes(ours(error).code);
       if (!(forbidden || atLimit(error))) throw error;
     } finally {

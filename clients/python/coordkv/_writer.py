@@ -20,7 +20,6 @@ from ._transport import Request, Transport
 
 LEASE_SECONDS = 60
 LEASE_KEYS = 10_000
-LEASE_VERSION = 8  # before this state version, keys outlive their lease and would fill the cluster
 
 # The routes that take a key, and mean the same in any session.
 DATA_ROUTE = re.compile(r"/v1/(nodes|txn|counters|config|queues/[^/?]+/(items|failed))\b")
@@ -104,14 +103,11 @@ class Writer:
 
     def _open(self, end: float) -> None:
         """No caller can cancel this, or writes with a short timeout would never get a lease."""
-        transport, status = self._transport, Request("GET", "/v1/cluster")
         try:
-            known = self._lease is not None
-            if known or transport.call(transport.root, status, end)["state_level"] >= LEASE_VERSION:
-                self._lease = KeyLease(transport, end)
-                return
+            self._lease = KeyLease(self._transport, end)
+            return
         except CoordError as error:
-            # A caller may be allowed to write, but not to read the status or open another lease.
+            # A caller may be allowed to write, but not to open another lease.
             forbidden = error.code in ("denied", "unauthenticated", "quota_exceeded")
             if not (forbidden or error._at_limit):
                 raise

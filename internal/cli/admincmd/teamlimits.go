@@ -11,7 +11,6 @@ import (
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/manual"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -91,23 +90,16 @@ func (s *teamSetup) addLimits(ctx context.Context) error {
 }
 
 func (s *teamSetup) addQuotas(ctx context.Context) error {
-	before, tooOld := len(s.quotas), false
+	before := len(s.quotas)
 	for _, q := range quotasOf(s.name) {
-		switch {
-		case s.quota(q.place) != nil:
-		case q.Prefix && s.cluster.StateLevel < stateversion.PrefixQuotas:
-			tooOld = true
-		default:
-			if err := s.addQuota(ctx, q); err != nil {
-				return err
-			}
+		if s.quota(q.place) != nil {
+			continue
+		}
+		if err := s.addQuota(ctx, q); err != nil {
+			return err
 		}
 	}
 
-	if tooOld {
-		s.a.Warn("the queues and other recipes of %s have no quotas, because those need state version %d; after the upgrade, run this again: %s",
-			s.name, stateversion.PrefixQuotas, s.a.Advise("teams add", s.name))
-	}
 	if n := len(s.quotas) - before; n > 0 {
 		s.added = append(s.added, phrase.Plural(n, "quota"))
 	}

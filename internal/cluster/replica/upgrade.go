@@ -17,14 +17,8 @@ func (r *Replica) Upgrade(ctx context.Context) (older []uint64, err error) {
 	patience := time.Now().Add(min(10*r.opt.Config.Tick, 3*time.Second))
 	for {
 		asked := make(chan []uint64, 1)
-		var refused error
 		r.enqueue(func(c *Core) {
 			if !c.HeardAll() && time.Now().Before(patience) {
-				asked <- nil
-				return
-			}
-			refused = c.CheckUpgrade()
-			if refused != nil {
 				asked <- nil
 				return
 			}
@@ -34,9 +28,6 @@ func (r *Replica) Upgrade(ctx context.Context) (older []uint64, err error) {
 		case older = <-asked:
 		case <-r.done:
 			return nil, errStopped
-		}
-		if refused != nil {
-			return nil, refused
 		}
 		if len(older) > 0 || r.pub.Load().View.Level() >= r.opt.Config.MaxLevel {
 			return older, nil

@@ -1,11 +1,9 @@
 package access
 
 import (
-	"cmp"
 	"crypto/tls"
 	"slices"
 
-	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/protocol/certid"
 	"github.com/coord-kv/coord/op"
@@ -16,12 +14,7 @@ func (g *Guard) Certify(c *Caller, state *tls.ConnectionState) {
 	if state == nil || len(state.VerifiedChains) == 0 {
 		return
 	}
-	names, stateVersion := certid.Of(state.PeerCertificates[0]), fsm.MaxLevel
-	if names.Old != names.ID || names.Partial {
-		// Without a state, the newest version applies, which grants the fewest identities.
-		stateVersion = cmp.Or(g.StateVersion(), fsm.MaxLevel)
-	}
-	own, aliases := names.Identities(stateVersion)
+	own, aliases := certid.Of(state.PeerCertificates[0]).Identities()
 	if len(aliases) > 0 {
 		// A session belongs to the first identity that is short enough to be stored. That must not be a shared name.
 		if id := certid.Scheme + ":" + own[0].ID; len(id) > op.MaxLabel {

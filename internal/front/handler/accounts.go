@@ -76,10 +76,6 @@ func PutAccount(ctx context.Context, x Request, in *spec.AccountSettings) (*spec
 
 // LimitAccount answers spec.LimitAccount.
 func LimitAccount(ctx context.Context, x Request, in *spec.AccountLimits) (*spec.Account, error) {
-	if x.State().Level() < stateversion.AccountLimits {
-		return nil, op.Errorf(op.Unsupported, "these limits need state version %d; "+
-			"run coord upgrade once all members have this release", stateversion.AccountLimits)
-	}
 
 	account, _ := x.State().Access().Account(in.Account)
 	account.Name = in.Account

@@ -59,9 +59,6 @@ func (c *Conn) Log() *slog.Logger { return c.Guard.Log() }
 // Session returns the session, or 0.
 func (c *Conn) Session() op.SessionID { return c.ID }
 
-// StateVersion returns the version of the member's state.
-func (c *Conn) StateVersion() uint32 { return c.Guard.StateVersion() }
-
 // Context ends with the session.
 func (c *Conn) Context() context.Context { return c.Ctx }
 
@@ -89,7 +86,7 @@ func (c *Conn) Submit(ctx context.Context, r *op.Request) *op.Result {
 	ctx, cancel := c.step(ctx)
 	defer cancel()
 	r.Session = c.ID
-	if c.Epoch != 0 && HasClaims(c.Guard) {
+	if c.Epoch != 0 {
 		r.Epoch = c.Epoch
 	}
 	res := c.write(ctx, r)

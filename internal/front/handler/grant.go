@@ -158,7 +158,7 @@ func (c *Conn) takeOver(ctx context.Context, path string) error {
 		}
 	}
 
-	claim := NewClaim(c.Guard) | renewed
+	claim := NewClaim() | renewed
 	for _, each := range paths {
 		_, err := c.do(ctx, &op.Adopt{Path: each}, claim)
 		if each != path { // a place is valid without its second node

@@ -8,7 +8,6 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/internal/protocol/rulekey"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/op"
 )
@@ -61,9 +60,6 @@ func mayRead(ctx context.Context, x Request, quota fsm.Usage) bool {
 func PutPrefixQuota(ctx context.Context, x Request, in *spec.QuotaWrite) (*spec.QuotaAnswer, error) {
 	if err := checkPrefix(in.Path, "quota"); err != nil {
 		return nil, err
-	}
-	if x.State().Level() < stateversion.PrefixQuotas {
-		return nil, op.Errorf(op.Unsupported, "the quota of a prefix needs state version %d: see coord upgrade", stateversion.PrefixQuotas)
 	}
 
 	_, err := x.Do(ctx, &op.SetQuota{Path: rulekey.OfPrefix(in.Path), Quota: op.Quota(in.Quota)})

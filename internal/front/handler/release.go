@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
@@ -128,17 +127,9 @@ func resolveToken(ctx context.Context, x Acquirer, k *grantKind) (op.Zxid, error
 	}
 	lookUp := &op.Txn{Then: []op.Op{&op.Exists{Path: path}}}
 
-	// Programs send one key with all requests of a job, and none of them repeats another. At a
-	// lower state version, other members store and look for the plain key first, so this one must
-	// too: any of them may get the repetition.
-	if x.StateVersion() >= stateversion.SeparateReleaseKeys {
-		x.SeparateKey()
-	}
+	// Programs send one key with all requests of a job, and none of them repeats another.
+	x.SeparateKey()
 	res, err := attempt.Once(ctx, x, lookUp, refusal, none)
-	if is(err, op.KeyMismatch) {
-		x.SeparateKey()
-		res, err = attempt.Once(ctx, x, lookUp, refusal, none)
-	}
 	if err != nil {
 		return 0, err
 	}

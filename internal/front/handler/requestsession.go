@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -53,7 +52,7 @@ func (c *Conn) ExpectWait() { c.claim.expectsWait = c.claim.active }
 // mayOpen reports whether the request has no request session, and needs one to wait.
 func (c *Conn) mayOpen() bool {
 	k := &c.claim
-	return k.id != 0 && !k.concluded && k.waiting == nil && c.Guard.StateVersion() >= stateversion.RequestSessions
+	return k.id != 0 && !k.concluded && k.waiting == nil
 }
 
 func (c *Conn) opening() op.Op {
@@ -206,14 +205,9 @@ func (c *Conn) Deliver() error {
 
 // ExpireClaim has the claim withdrawn after a timeout, also if this member is gone by then. It
 // opens a request session that nobody keeps alive, if necessary after an outage.
-func (c *Conn) ExpireClaim(timeout time.Duration) error {
-	if c.claim.id == 0 || c.StateVersion() < stateversion.RequestSessions {
-		return op.Errorf(op.Unsupported, "this needs state version %d: see coord upgrade", stateversion.RequestSessions)
-	}
-
+func (c *Conn) ExpireClaim(timeout time.Duration) {
 	timer := &op.OpenSession{Timeout: timeout, Name: "an ended connection of " + c.ID.String()}
 	if _, err := c.Do(c.Ctx, timer); err != nil {
 		c.CleanUp(timer) // a second timer does no harm
 	}
-	return nil
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
@@ -146,11 +145,6 @@ func UpdateInstance(ctx context.Context, x Request, in *spec.InstanceStatus) (*s
 		return nil, err
 	}
 	mine := bytes.Equal(s.Metadata, RegistrationLease(&in.InstanceName))
-
-	// At a lower state version, that lease may have only a name, and no record of a replacement.
-	if x.StateVersion() < stateversion.MarkedLeases && s.Name == in.Service+"/"+in.Instance {
-		mine = true
-	}
 
 	i, err := discovery.New(x).SetStatus(ctx, in.Service, in.Instance, discovery.Status(in.Status), in.Reason, mine)
 	return NewInstance(i), noInstance(err, &in.InstanceName)

@@ -11,7 +11,6 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/protocol/history"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/op"
 )
@@ -138,7 +137,7 @@ func (t *Tree) old(ctx context.Context, w *oldVersion) (treefile.Node, error) {
 // has keeps its reach.
 func (t *Tree) asZooKeeper(x *history.Record) (kind, acl bool) {
 	v := t.r.View
-	if x.HasZooKeeper && v.Level() >= stateversion.AsZooKeeper {
+	if x.HasZooKeeper {
 		return x.ZooKeeperKind, x.ZooKeeperACL
 	}
 

@@ -4,7 +4,6 @@ import (
 	"regexp"
 
 	"github.com/coord-kv/coord/internal/front/past"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/op"
@@ -101,12 +100,6 @@ func (w *walk) change(c *treefile.Change) {
 	n := c.New
 	if n.UnknownSequence {
 		w.remark(unknownSequence, c.Path)
-	}
-	if w.view.Level() < stateversion.RaiseSequence {
-		if c.SkipsNumbers() {
-			w.remark(restartedSequence, c.Path)
-		}
-		n.NextSequence = 0
 	}
 	if c.Empty() {
 		return

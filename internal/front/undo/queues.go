@@ -9,7 +9,6 @@ import (
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/front/past"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/op"
@@ -151,10 +150,6 @@ func (w *walk) restoreItems(e *past.Entry, role queue.Role, id string) (err erro
 	q := &w.in.queue
 	if dir := op.Parent(e.Path); !w.exists(dir) && !op.Within(dir, w.Tree.Root()) {
 		w.bar(e, "%s is missing too; undo %s", dir, w.in.node)
-		return nil
-	}
-	if w.view.Level() < stateversion.RaiseSequence {
-		w.bar(e, "the items of %s need state version %d; run coord upgrade, and undo again", &w.in, stateversion.RaiseSequence)
 		return nil
 	}
 	if q.ledger == nil {

@@ -40,11 +40,10 @@ func WarnOfLost(lost int, export string) string {
 type topic int
 
 const (
-	sentence          topic = iota // the text is a whole note
-	inUse                          // a recipe that belongs to its sessions
-	unknownSequence                // a directory whose record lacks its number
-	restartedSequence              // a directory whose number the state version can't raise
-	deletedSequence                // a newer directory that has given out numbers
+	sentence        topic = iota // the text is a whole note
+	inUse                        // a recipe that belongs to its sessions
+	unknownSequence              // a directory whose record lacks its number
+	deletedSequence              // a newer directory that has given out numbers
 	topics
 )
 
@@ -137,9 +136,6 @@ func (r *Report) finish(w *walk) {
 	}
 	if l := &r.lists[unknownSequence]; l.texts != nil {
 		r.Warnings = append(r.Warnings, treefile.WarnOfUnknownSequences(l.String()))
-	}
-	if l := &r.lists[restartedSequence]; l.texts != nil {
-		r.Warnings = append(r.Warnings, treefile.WarnOfRestarts(w.view.Level(), l.String()))
 	}
 	if l := &r.lists[deletedSequence]; l.texts != nil {
 		r.Warnings = append(r.Warnings, "this deletes "+l.String()+": if they are created again, their sequence numbers and ids begin at 0, and so are used twice")

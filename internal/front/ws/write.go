@@ -82,7 +82,7 @@ func (c *conn) passesRate(w *frame.Write) bool {
 
 // doLater submits a write, which is answered when it was decided. It has no effect once the session has moved.
 func (c *conn) doLater(r *request, req op.Request) {
-	if req.Seq == 0 && req.Session != 0 && handler.HasClaims(c.s.guard) {
+	if req.Seq == 0 && req.Session != 0 {
 		req.Epoch = c.session.Epoch()
 	}
 	c.in.handed, r.audit = true, c.s.guard.Begin(c.who(), &req)
@@ -131,7 +131,7 @@ func (s *Server) reuse(r *request) {
 
 func (c *conn) idempotencyKey(principal string, w *frame.Write) *op.Key {
 	k, o := &op.Key{Principal: principal, Key: w.Key}, w.Op
-	if x, ok := o.(*op.Txn); ok && handler.KeysIgnoreTokens(c.s.guard) {
+	if x, ok := o.(*op.Txn); ok {
 		o = &op.Txn{If: withoutTokens(x.If), Then: withoutTokens(x.Then), Else: withoutTokens(x.Else)}
 	}
 	sum := sha256.Sum256(op.AppendOp([]byte("ws"), o)) // the prefix separates these hashes from those of the HTTP API

@@ -7,7 +7,6 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/jute"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -75,7 +74,7 @@ func (c *conn) attachIfOwner(ctx context.Context) *refusal {
 // connection goes on after a failure, and its next login tries again.
 func (c *conn) recordOwner(ctx context.Context, timeout time.Duration) {
 	v := c.s.view()
-	if v == nil || v.Level() < stateversion.PortableOwners || !slices.ContainsFunc(c.who.Auth, func(id op.Identity) bool { return id.Scheme != "ip" }) {
+	if v == nil || !slices.ContainsFunc(c.who.Auth, func(id op.Identity) bool { return id.Scheme != "ip" }) {
 		return
 	}
 	if s, alive := v.Session(c.id); !alive || s.Principal != "" || !jute.IsPortable(s.ID, s.Secret) {

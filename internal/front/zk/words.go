@@ -114,7 +114,7 @@ type report struct {
 // load reports whether the member serves.
 func (r *report) load() bool {
 	r.state = r.view()
-	if r.state == nil || !r.serving() || checkStateVersion(r.state) != nil || r.pools.IsDraining() {
+	if r.state == nil || !r.serving() || r.pools.IsDraining() {
 		return false
 	}
 	r.status = r.Member.Status()

@@ -92,23 +92,21 @@ func TestParse(t *testing.T) {
 func TestIdentities(t *testing.T) {
 	mesh := x509.Certificate{URIs: []*url.URL{{Scheme: "spiffe", Host: "a", Path: "/web"}}, DNSNames: []string{"Web"}}
 	for _, test := range []struct {
-		names      Names
-		two, three string // the own identities and the aliases in these state versions
+		names Names
+		want  string // the own identities and the aliases
 	}{
-		{issue(t, x509.Certificate{}, "O=x", "CN=a"), "[CN=a,O=x] []", "[CN=a,O=x] []"},
-		{issue(t, x509.Certificate{}, "CN=a", "O=x"), "[CN=a,O=x O=x,CN=a] []", "[O=x,CN=a] [CN=a,O=x]"},
-		{issue(t, x509.Certificate{}, "CN=1", "CN=a"), "[CN=a CN=a,CN=1] []", "[CN=a,CN=1] []"},
-		{issue(t, x509.Certificate{}, "serialNumber=1", "serialNumber=2"), "[SERIALNUMBER=2 SERIALNUMBER=2,SERIALNUMBER=1] []", "[SERIALNUMBER=2,SERIALNUMBER=1] []"},
-		{issue(t, x509.Certificate{}, "CN=a,O=x"), `[CN=a\,O=x] []`, `[CN=a\,O=x] []`},
-		{issue(t, mesh, "CN=a"), "[CN=a] [URI:spiffe://a/web DNS:web]", "[CN=a] [URI:spiffe://a/web DNS:web]"},
-		{issue(t, mesh), "[ URI:spiffe://a/web] [DNS:web]", "[URI:spiffe://a/web] [DNS:web]"},
-		{issue(t, x509.Certificate{}), "[] []", "[] []"},
+		{issue(t, x509.Certificate{}, "O=x", "CN=a"), "[CN=a,O=x] []"},
+		{issue(t, x509.Certificate{}, "CN=a", "O=x"), "[O=x,CN=a] [CN=a,O=x]"},
+		{issue(t, x509.Certificate{}, "CN=1", "CN=a"), "[CN=a,CN=1] []"},
+		{issue(t, x509.Certificate{}, "serialNumber=1", "serialNumber=2"), "[SERIALNUMBER=2,SERIALNUMBER=1] []"},
+		{issue(t, x509.Certificate{}, "CN=a,O=x"), `[CN=a\,O=x] []`},
+		{issue(t, mesh, "CN=a"), "[CN=a] [URI:spiffe://a/web DNS:web]"},
+		{issue(t, mesh), "[URI:spiffe://a/web] [DNS:web]"},
+		{issue(t, x509.Certificate{}), "[] []"},
 	} {
-		for stateVersion, want := range map[uint32]string{2: test.two, 3: test.three} {
-			got := strings.NewReplacer("{x509 ", "", "}", "").Replace(fmt.Sprint(test.names.Identities(stateVersion)))
-			if got != want {
-				t.Errorf("%+v in state version %d: %s; want %s", test.names, stateVersion, got, want)
-			}
+		got := strings.NewReplacer("{x509 ", "", "}", "").Replace(fmt.Sprint(test.names.Identities()))
+		if got != test.want {
+			t.Errorf("%+v: %s; want %s", test.names, got, test.want)
 		}
 	}
 }

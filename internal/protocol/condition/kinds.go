@@ -215,11 +215,6 @@ var (
 		ID: "failover", Name: "watches", Severity: Note, Problem: "this member has so many clients that the others may lack room for them after a loss",
 		Repair: "add memory, raise the option if the cause names one, or spread the clients over more members",
 	})
-	MemoryHoldsUpgrade = define(Kind{
-		ID: "memory-upgrade", Name: "memory", Severity: Warning, Early: true,
-		Problem: "the state version doesn't rise, because by the next one's count, the data takes 95 % of max-data or more",
-		Repair:  MemoryNearlyFull.Repair,
-	})
 	OverQuota = define(Kind{
 		Name: "quota", Severity: Warning, Early: true, Problem: "a quota is nearly or fully used",
 		Repair: startWorkers + "delete data there, or raise the quota", Command: "coord quotas ls",
@@ -284,10 +279,6 @@ var (
 		ID: "options-differ", Name: "options", Severity: Warning, Early: true, Pooled: true,
 		Problem: "options differ that must be the same on all members",
 		Repair:  "set the same values on all members, and restart one after the other",
-	})
-	ZooKeeperPortClosed = define(Kind{
-		Name: "zookeeper-port", Severity: Warning, Quiet: 2 * time.Second, Problem: "the ZooKeeper port refuses all clients until the state is upgraded",
-		Repair: "run this release on all members, and end the upgrade", Command: "coord upgrade",
 	})
 	WatchesNearlyFull = define(Kind{
 		Name: "watches", Severity: Warning, Problem: "ZooKeeper's clients have 80 % of the watches that they may have (--max-subscriptions)",

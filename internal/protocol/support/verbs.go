@@ -22,12 +22,7 @@ import (
 const VerbsHeader = "Coord-Verbs"
 
 // writeVersions has the state version from which all members can decode a write of a client. Other verbs need none.
-var writeVersions = map[op.Verb]uint32{
-	op.VerbRaiseSequence: stateversion.RaiseSequence,
-	op.VerbReceive:       stateversion.Receive,
-	op.VerbAsZooKeeper:   stateversion.AsZooKeeper,
-	op.VerbLimitAccount:  stateversion.AccountLimits,
-}
+var writeVersions = map[op.Verb]uint32{}
 
 // Verbs returns the value of VerbsHeader for a member of this release.
 func Verbs() string {
@@ -69,20 +64,7 @@ func CheckWrite(o op.Op, stateVersion uint32) *op.Error {
 	if v, found := findVerb(o, func(v op.Verb) bool { return writeVersions[v] > stateVersion }); found {
 		return op.Errorf(op.Unsupported, "%s needs state version %d: see coord upgrade", v, writeVersions[v])
 	}
-	if stateVersion < stateversion.CreateMatch && hasMatch(o) {
-		return op.Errorf(op.Unsupported, "a create with a match needs state version %d: see coord upgrade", stateversion.CreateMatch)
-	}
 	return nil
-}
-
-func hasMatch(o op.Op) bool {
-	switch x := o.(type) {
-	case *op.Create:
-		return x.Match
-	case *op.Txn:
-		return slices.ContainsFunc(x.If, hasMatch) || slices.ContainsFunc(x.Then, hasMatch) || slices.ContainsFunc(x.Else, hasMatch)
-	}
-	return false
 }
 
 // findVerb returns the first verb that matches, of o or of the operations in it.

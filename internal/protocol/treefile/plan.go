@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/internal/protocol/recipenode"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -240,63 +239,6 @@ const numbersRepeat = "their sequence nodes can get numbers that were used befor
 // WarnOfUnknownSequences returns the warning for directories whose records lack their sequence numbers.
 func WarnOfUnknownSequences(dirs string) string {
 	return "release 0.4 has deleted " + dirs + ", and hasn't recorded their sequence numbers: " + numbersRepeat
-}
-
-// WarnOfRestarts returns the warning for directories whose sequence numbers a state version can't raise.
-func WarnOfRestarts(stateVersion uint32, dirs string) string {
-	return fmt.Sprintf("state version %d can't continue the sequence of %s: %s. To avoid that, first run coord upgrade", stateVersion, dirs, numbersRepeat)
-}
-
-// NeedsFit reports whether the plan depends on the state version.
-func (p *Plan) NeedsFit() bool {
-	return slices.ContainsFunc(p.Changes, func(c Change) bool {
-		return c.raisesSequence() || c.needsZooKeeper() || c.isPrefix()
-	})
-}
-
-// Fit leaves out what a cluster with this state version can't do, and adds a warning.
-func (p *Plan) Fit(stateVersion uint32) {
-	if stateVersion < stateversion.RaiseSequence {
-		p.dropSequences(stateVersion)
-	}
-	if stateVersion < stateversion.AsZooKeeper {
-		p.dropZooKeeper(stateVersion)
-	}
-	if stateVersion < stateversion.PrefixQuotas {
-		p.dropPrefixes(stateVersion)
-	}
-	p.Changes = slices.DeleteFunc(p.Changes, func(c Change) bool { return c.Empty() })
-}
-
-func (p *Plan) dropZooKeeper(stateVersion uint32) {
-	var paths []string
-	for _, c := range p.Changes {
-		if c.needsZooKeeper() {
-			paths = append(paths, c.Path)
-			c.New.ZooKeeperKind, c.New.ZooKeeperACL = false, false
-		}
-	}
-
-	if len(paths) > 0 {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("state version %d ignores the field zookeeper of %s: "+
-			"a container is deleted as soon as it is empty, and the ACL of a recipe's node also covers the "+
-			"nodes below. To avoid that, first run coord upgrade", stateVersion, some(paths)))
-	}
-}
-
-func (p *Plan) dropSequences(stateVersion uint32) {
-	var restart []string
-	for _, c := range p.Changes {
-		if c.SkipsNumbers() {
-			restart = append(restart, c.Path)
-		}
-		if c.New != nil {
-			c.New.NextSequence = 0
-		}
-	}
-	if len(restart) > 0 {
-		p.Warnings = append(p.Warnings, WarnOfRestarts(stateVersion, some(restart)))
-	}
 }
 
 // some names the first few of a list.

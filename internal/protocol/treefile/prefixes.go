@@ -1,7 +1,6 @@
 package treefile
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -9,7 +8,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/coord-kv/coord/internal/protocol/rulekey"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -94,19 +92,4 @@ func (p *Plan) ComparePrefixes(have PrefixQuotas) {
 func (c *Change) isPrefix() bool {
 	_, isPrefix := rulekey.Split(c.Path)
 	return isPrefix
-}
-
-func (p *Plan) dropPrefixes(stateVersion uint32) {
-	var prefixes []string
-	for _, c := range p.Changes {
-		if prefix, ok := rulekey.Split(c.Path); ok {
-			prefixes = append(prefixes, prefix)
-			c.New.Quota = c.Old.Quota
-		}
-	}
-
-	if len(prefixes) > 0 {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("the quota of a prefix needs state version %d, and the cluster has %d, so these get none: %s. "+
-			"Import the file again after coord upgrade", stateversion.PrefixQuotas, stateVersion, some(prefixes)))
-	}
 }

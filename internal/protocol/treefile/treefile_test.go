@@ -456,10 +456,8 @@ func TestSequences(t *testing.T) {
 	}
 
 	p, _ = c.plan("/y", text, false)
-	p.Fit(4)
-	warnings := strings.Join(p.Warnings, "\n")
-	if p.NeedsFit() || !strings.Contains(warnings, "release 0.4 has deleted /y/c,") || !strings.Contains(warnings, "the sequence of /y/a, /y/b:") {
-		t.Errorf("for state version 4, the plan raises sequences: %t, and warns:\n%s\nwant false, and warnings about /y/c, /y/a and /y/b", p.NeedsFit(), warnings)
+	if warnings := strings.Join(p.Warnings, "\n"); !strings.Contains(warnings, "release 0.4 has deleted /y/c,") {
+		t.Errorf("the plan warns:\n%s\nwant a warning about /y/c", warnings)
 	}
 }
 
@@ -498,20 +496,6 @@ func TestZooKeeperACL(t *testing.T) {
 	c.auth = nil
 	c.load(root, marked, false)
 	expect("after an import by a caller whom the ACL shuts out")
-}
-
-func TestZooKeeperAtOldVersion(t *testing.T) {
-	c := &cluster{t, fsm.New(), super}
-	c.must(&op.SetLevel{Level: 7})
-	p, _ := c.plan("/a", ".: {kind: container, zookeeper: [kind]}", false)
-	if err := c.apply(p); !errors.Is(err, &op.Error{Code: op.Unsupported}) || !p.NeedsFit() {
-		t.Errorf("before Fit, the import returns %v, want unsupported", err)
-	}
-
-	p.Fit(7)
-	if err := c.apply(p); err != nil || len(p.Warnings) != 1 {
-		t.Errorf("after Fit, the import returns %v with the warnings %q, want one warning", err, p.Warnings)
-	}
 }
 
 // A caller who can't read the claims of a queue must not prune its received items as plain data.

@@ -11,7 +11,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/coord-kv/coord/internal/protocol/borrowed"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/op"
 )
@@ -94,11 +93,7 @@ func (s *Settings) commit(ctx context.Context, app string, x Change, complete fu
 // versions in the same transaction, so a commit that fails again deletes nothing. c is what the
 // refused attempt has read.
 func (s *Settings) giveWay(ctx context.Context, refusal *op.Error, c *current, plan func() ([]op.Op, error)) (*op.Result, error) {
-	r, _ := s.conn.(attempt.Repeating)
 	switch repeats := attempt.Repeats(s.conn); {
-	// At a lower state version, a repetition would get the refusal, although it was applied.
-	case repeats && r.StateVersion() < stateversion.VersionsGiveWay:
-		return nil, refusal
 	// The refusal is that of an earlier request with this key. Fetch the result of its next
 	// attempt, if it has made one. A new attempt could overwrite later values.
 	case repeats && refusal.Zxid <= c.Zxid:

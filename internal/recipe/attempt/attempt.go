@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/waitqueue"
 	"github.com/coord-kv/coord/op"
@@ -26,8 +25,6 @@ const standstill = 10
 type Repeating interface {
 	// Repeating reports whether writes may be repetitions.
 	Repeating() bool
-	// StateVersion returns the version of the member's state.
-	StateVersion() uint32
 }
 
 // Refusal is returned by a plan if the current state doesn't allow the write.
@@ -76,7 +73,7 @@ func InTurn(ctx context.Context, c recipe.Conn, thing string, plan func() ([]op.
 		case refused && !Repeats(c):
 			return nil, no.Err
 		case refused:
-			ops = never(c)
+			ops = never()
 		case planErr != nil:
 			return nil, planErr
 		}
@@ -125,7 +122,7 @@ func Once(ctx context.Context, c recipe.Conn, txn *op.Txn, refusal, earlier erro
 		if !Repeats(c) {
 			return nil, refusal
 		}
-		txn, earlier = &op.Txn{Then: never(c)}, refusal
+		txn, earlier = &op.Txn{Then: never()}, refusal
 	}
 	res, err := c.Do(ctx, txn)
 	if isNever(err) {
@@ -144,7 +141,7 @@ func Excuse(ctx context.Context, c recipe.Conn, err error, code op.Code) error {
 		return err
 	}
 	for last := err; ; {
-		_, stored := c.Do(ctx, &op.Txn{Then: never(c)})
+		_, stored := c.Do(ctx, &op.Txn{Then: never()})
 		e, _ := errors.AsType[*op.Error](stored)
 		switch {
 		case stored == nil:
@@ -170,14 +167,7 @@ const nowhere = "/.."
 
 // never returns a transaction that always fails. A Conn that stores earlier responses returns those
 // instead.
-func never(c recipe.Conn) []op.Op {
-	if r, ok := c.(Repeating); ok && r.StateVersion() >= stateversion.RefusalsNeedNoRight {
-		return []op.Op{&op.Check{Path: nowhere, If: op.Always}}
-	}
-
-	// At a lower state version, another member may get the retry, and recognise only this failure.
-	return []op.Op{&op.Check{Path: op.Root, If: op.Cond{Absent: true}}}
-}
+func never() []op.Op { return []op.Op{&op.Check{Path: nowhere, If: op.Always}} }
 
 // isNever reports whether err is the failure of never, at any state version. It can't accept denied
 // for the root, because the root's ACL refuses a recipe's first write with the same error.

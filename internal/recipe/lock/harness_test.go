@@ -29,6 +29,7 @@ type world struct {
 
 func newWorld(t testing.TB) *world {
 	w := &world{t: t, machine: fsm.New(), history: watch.New(watch.Limits{}, nil, 0, 0)}
+	w.machine.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.SetLevel{Level: fsm.MaxLevel}}}})
 	t.Cleanup(w.stop)
 	return w
 }

@@ -8,10 +8,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Receipts from state version 5 on: the state machine claims whichever item is the first available one, so receipts never conflict.
-//
-// A Queue sends op.Receive only after a read has shown that the cluster accepts it. That stays true for the session at every member,
-// because the state version never falls.
+// The state machine claims whichever item is the first available one, so receipts never conflict.
 
 // readLimits are the limits of a queue, and the last change of their node.
 type readLimits struct {

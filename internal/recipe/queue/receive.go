@@ -17,7 +17,7 @@ import (
 
 // A receipt is the loop of receipt.run. Each round makes three calls, in this order:
 //
-//  1. receipt.take tries to claim an item, and returns an outcome. It alone chooses the protocol: handOut, or race below state version 5.
+//  1. receipt.take tries to claim an item, and returns an outcome.
 //  2. nextStep decides what follows from that outcome. It is a pure function, with a table in step_test.go.
 //  3. run takes that step, which ends the receipt or prepares the next round.
 //
@@ -201,14 +201,10 @@ func (r *receipt) take(ctx context.Context) (outcome, error) {
 		return 0, err
 	}
 	r.at = res.Zxid
-	peek := borrowed.PeekOf(res)
-	switch {
-	case peek.First == "":
+	if borrowed.PeekOf(res).First == "" {
 		return empty, nil
-	case peek.HandsOut:
-		return r.handOut(ctx)
 	}
-	return r.race(ctx, peek.First)
+	return r.handOut(ctx)
 }
 
 // commit executes the operations that claim an item, and leaves the line in the same transaction. It waits for the result even if

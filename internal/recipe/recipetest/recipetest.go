@@ -43,6 +43,7 @@ const (
 // New returns an empty world.
 func New(seed uint64) *World {
 	w := &World{Rand: rand.New(rand.NewPCG(seed, 0)), machine: fsm.New(), wall: firstMoment}
+	w.machine.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.SetLevel{Level: fsm.MaxLevel}}}})
 	w.history = watch.New(watch.Limits{}, nil, 0, 0)
 	w.views = []*fsm.View{w.machine.View()}
 	return w

@@ -9,7 +9,6 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/condition"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -135,9 +134,7 @@ func (q *checkpoints) schedule() schedule {
 	for _, n := range counts.Nodes {
 		s.nodes += n
 	}
-	if q.c.machine.Level() >= stateversion.RelativePaths {
-		s.paths = counts.PathBytes
-	}
+	s.paths = counts.PathBytes
 	for _, id := range q.c.conf.GetVoters() {
 		if id < q.c.cfg.Self {
 			s.place++

@@ -6,7 +6,6 @@ import (
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/protocol/budget"
 	"github.com/coord-kv/coord/internal/protocol/condition"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op/wire"
 )
 
@@ -31,10 +30,9 @@ type memory struct {
 	below  int             // ticks for which the state has been just below the warning
 	reason *condition.Kind // why own is too low, by the last report; may be nil
 
-	use          MemoryUse
-	borrowed     int64  // see SetBorrowed
-	usedUp       bool   // own is below Config.MaxData because of use
-	holdsUpgrade string // the cause in the last report; "" if the version may rise
+	use      MemoryUse
+	borrowed int64 // see SetBorrowed
+	usedUp   bool  // own is below Config.MaxData because of use
 }
 
 // MemoryUse is a measurement of the member's process.
@@ -76,7 +74,6 @@ func (m *memory) tick() {
 	}
 	m.report()
 	m.reportReason()
-	m.reportUpgrade()
 }
 
 // setOwn sets this member's value.
@@ -186,9 +183,6 @@ func (m *memory) reportReason() {
 // why explains why writes are refused, and what to do.
 func (m *memory) why() string {
 	size, name := phrase.Mebibytes(m.c.machine.Size()), m.c.Name(m.lowest)
-	if next, _ := m.c.machine.Memory(); m.upgradeFills() { // the rest of the refusal has the new count
-		size += " by the old count (" + phrase.Mebibytes(next) + " in memory)"
-	}
 	switch {
 	case m.lowest != m.c.cfg.Self: // its frame has no reason
 		return fmt.Sprintf("the data takes %s, which is the memory limit of member %s (--max-data, or less while its memory is used up "+
@@ -205,25 +199,4 @@ func (m *memory) why() string {
 	}
 	return fmt.Sprintf("the data takes %s, which is the memory limit of member %s (--max-data): make the data smaller, or raise the limit; writes then "+
 		"continue", size, name)
-}
-
-// upgradeFills reports whether the count of a newer state version would leave almost no room. The version then doesn't rise, so
-// that an upgrade can't make writes fail.
-func (m *memory) upgradeFills() bool {
-	next, _ := m.c.machine.Memory()
-	return m.limit > 0 && m.c.cfg.MaxLevel >= stateversion.CountedMemory && next > m.c.machine.Size() && next >= m.limit-m.limit/20
-}
-
-func (m *memory) nextCount() string {
-	next, _ := m.c.machine.Memory()
-	return fmt.Sprintf("the data would count as %s (now %s), and %s", phrase.Mebibytes(next), phrase.Mebibytes(m.c.machine.Size()),
-		condition.MemoryCause(m.limit))
-}
-
-func (m *memory) reportUpgrade() {
-	cause := ""
-	if m.upgradeFills() {
-		cause = m.nextCount()
-	}
-	m.c.reportCause(condition.MemoryHoldsUpgrade, &m.holdsUpgrade, cause)
 }

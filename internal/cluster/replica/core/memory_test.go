@@ -1,15 +1,11 @@
 package core
 
 import (
-	"fmt"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/budget"
 	"github.com/coord-kv/coord/internal/protocol/condition"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -60,53 +56,6 @@ func TestBorrowedMemory(t *testing.T) {
 	}
 	if err := create(1, "/b", 0); err != nil {
 		t.Errorf("after the clients have gone, more data got %v", err)
-	}
-}
-
-// TestUpgradeDoesNotFill: the state version stays while its count would refuse writes, and a condition says so.
-func TestUpgradeDoesNotFill(t *testing.T) {
-	const old = stateversion.CountedMemory - 1
-	c := &cluster{t: t}
-	c.found(1, Config{MaxLevel: old, MaxData: 100_000, RaiseAfter: time.Second})
-	path := func(i int) string { return fmt.Sprintf("/%01000d", i) }
-	for i := range 50 {
-		c.do(1, &op.Create{Path: path(i)})
-	}
-	var logged []string
-	c.fact = func(_ uint64, _ LogLevel, what string) { logged = append(logged, what) }
-	c.kill(1)
-	delete(c.dead, 1)
-	c.disks[1].cfg.MaxLevel = 0
-	c.start(1)
-	c.ticks(100)
-	core := c.cores[1]
-	if err := c.do(1, &op.Create{Path: "/a"}).Err; err != nil || core.machine.Level() != old {
-		t.Fatalf("a write got %v in state version %d; want success in the old one", err, core.machine.Level())
-	}
-	if core.CheckUpgrade() == nil || !slices.Contains(logged, condition.MemoryHoldsUpgrade.Problem) {
-		t.Errorf("CheckUpgrade() = %v, and the log has %q; want a refusal and a warning", core.CheckUpgrade(), logged)
-	}
-	for _, text := range []string{fmt.Sprint(core.CheckUpgrade()), condition.MemoryHoldsUpgrade.Problem} {
-		if !strings.Contains(text, "95 % of max-data") {
-			t.Errorf("%q doesn't name the rule", text)
-		}
-	}
-	if _, in := core.upgrade.next(); in >= 0 {
-		t.Errorf("the status announces the version in %v", in)
-	}
-	before := core.memory.holdsUpgrade
-	c.do(1, &op.Create{Path: "/more", Data: make([]byte, 100_000)})
-	c.ticks(1)
-	if core.memory.holdsUpgrade == before {
-		t.Errorf("the data has grown, but the condition still says: %s", before)
-	}
-	c.do(1, &op.Delete{Path: "/more", If: op.Always})
-	for i := range 20 {
-		c.do(1, &op.Delete{Path: path(i), If: op.Always})
-	}
-	c.ticks(3)
-	if err := c.do(1, &op.Create{Path: "/b"}).Err; err != nil || core.machine.Level() == old {
-		t.Errorf("after deletions, a write got %v in state version %d; want success in the new one", err, core.machine.Level())
 	}
 }
 

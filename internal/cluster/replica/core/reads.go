@@ -149,7 +149,7 @@ func (q *reads) confirmed(rs raft.ReadState) {
 func (q *reads) settle() {
 	for range q.fresh {
 		first := q.fresh[0]
-		if q.c.quarantine.halted() || first.start == 0 || q.c.applied < first.index {
+		if q.c.quarantine.halted() || q.c.upgrade.tooOld() || first.start == 0 || q.c.applied < first.index {
 			return
 		}
 		// The start of the round counts, not this moment. Otherwise a member that is always far behind would seem current.

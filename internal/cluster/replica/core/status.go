@@ -67,6 +67,8 @@ func (c *Core) serves() (bool, string) {
 		return false, "replaying the log"
 	case !c.reads.serving && c.lead == 0:
 		return false, "no leader is known yet"
+	case c.upgrade.tooOld() && !c.upgrade.newCluster:
+		return false, "the state version must rise first; if the leader runs the previous release, run coord upgrade there"
 	case !c.reads.serving:
 		return false, "catching up with the leader"
 	case c.upgrade.awaitsInitial():

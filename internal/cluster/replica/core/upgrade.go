@@ -4,7 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -13,6 +12,9 @@ import (
 // During this day, the old release can start again. Then the leader raises the version by a command in the log, and all
 // members change their behaviour at that entry. A new cluster has no old release to go back to, so it starts with the
 // highest version that all its members support.
+//
+// A state below the support window is replayed by its own rules, but never served. The leader's first proposal raises it, which
+// all members in the window can apply.
 //
 // A member that doesn't support the version of the state stops. It isn't a candidate either, because it couldn't lead.
 
@@ -45,13 +47,13 @@ func (u *upgrade) common() uint32 {
 }
 
 // next returns the state version to which the state can be raised, 0 for none, and the time until that happens. The
-// time is negative if some members don't support the new version or are down, or if the version would make the cluster full.
+// time is negative if some members don't support the new version or are down.
 func (u *upgrade) next() (version uint32, in time.Duration) {
 	version = u.c.cfg.MaxLevel
 	if version <= u.c.machine.Level() || u.newCluster { // a new cluster gets its version at once
 		return 0, 0
 	}
-	if u.supportedSince == 0 || u.common() < version || u.c.memory.upgradeFills() {
+	if u.supportedSince == 0 || u.common() < version {
 		return version, -1
 	}
 	return version, max(0, u.c.cfg.RaiseAfter-time.Duration(u.c.now.Mono-u.supportedSince)*time.Millisecond)
@@ -71,7 +73,6 @@ func (u *upgrade) tick() {
 		u.newCluster, u.supportedSince = false, 0
 	case u.supportedSince == 0:
 		u.supportedSince = max(1, u.c.now.Mono)
-	case u.c.memory.upgradeFills(): // a condition says so
 	case u.c.leading && !u.c.quarantine.halted() && u.c.now.Mono-u.supportedSince >= uint64(u.c.cfg.RaiseAfter.Milliseconds()):
 		u.raise(common)
 	}
@@ -88,15 +89,6 @@ func (u *upgrade) raise(version uint32) {
 
 // HeardAll reports whether this member knows which state version each member supports.
 func (c *Core) HeardAll() bool { return c.upgrade.common() != 0 }
-
-// CheckUpgrade returns an error if writes would be refused in the highest state version.
-func (c *Core) CheckUpgrade() error {
-	if !c.memory.upgradeFills() {
-		return nil
-	}
-	return op.Errorf(op.PreconditionFailed, "the state version rises only if the data then takes less than 95 %% of max-data: %s; %s",
-		c.memory.nextCount(), condition.MemoryHoldsUpgrade.Repair)
-}
 
 // Upgrade asks the leader to raise the state to the highest version that this member supports. If connected members
 // don't support that version, it returns their ids and does nothing else. It ignores members that are down: otherwise a
@@ -139,7 +131,13 @@ func (u *upgrade) setInitial() {
 			u.raise(common)
 		}
 	}
+	if u.tooOld() && u.c.isLeader() && !u.awaitsInitial() && !u.c.quarantine.halted() {
+		u.raise(u.c.cfg.OldestPeer)
+	}
 }
+
+// tooOld reports whether the state is below the support window.
+func (u *upgrade) tooOld() bool { return u.c.machine.Level() < u.c.cfg.OldestPeer }
 
 // awaitsInitial reports whether the version of a new cluster is about to be set. The member waits for an election timeout at most,
 // in case another one is down.
@@ -150,7 +148,7 @@ func (u *upgrade) awaitsInitial() bool {
 
 // holdsRequests reports whether requests have to wait until this leader has proposed the version of a new cluster.
 func (u *upgrade) holdsRequests() bool {
-	return u.awaitsInitial() && u.c.isLeader() && u.proposed == 0
+	return (u.awaitsInitial() || u.tooOld()) && u.c.isLeader() && u.proposed == 0
 }
 
 // checkLevel stops the member if it doesn't support the version of the state.

@@ -74,7 +74,6 @@ func Import(ctx context.Context, x handler.Request, in *Upload) (*Difference, er
 	if err != nil {
 		return nil, err
 	}
-	plan.Fit(x.State().Level())
 	err = plan.CheckRecipes(func(o op.Op) (*op.Result, error) {
 		res := x.State().Read(o, x.Auth())
 		if res.Err != nil {
