@@ -108,8 +108,7 @@ func (r *Registration) write(ctx context.Context) (misleading bool, err error) {
 	return now.status == Critical && r.written.status != Critical, err
 }
 
-// leave ends the registration for this reason, and removes the instance. Below state version 6, the right to deregister may be gone
-// together with the right to write, but the end of a session needs none.
+// leave ends the registration for this reason, and removes the instance.
 func (r *Registration) leave(s *coord.Session, why error) {
 	r.report(why)
 	r.end(why)

@@ -101,8 +101,7 @@ type pushing struct {
 // Priority sets the priority of the item, from 0 to MaxPriority.
 func Priority(n int) PushOption { return func(p *pushing) { p.Priority = n } }
 
-// Delay makes the item available only after d, which is at most 365 days. Consumers of releases up to 0.2 may receive
-// it early.
+// Delay makes the item available only after d, which is at most 365 days.
 func Delay(d time.Duration) PushOption { return func(p *pushing) { p.Delay = d } }
 
 // Fenced makes the push fail with coord.ErrStaleToken if the token is stale. See coord.Fenced.

@@ -67,26 +67,12 @@ func (s *conn) push() {
 	}
 }
 
-// racing is the connection of a client of release 0.4, which ignores that the state machine hands out items.
-type racing struct{ *conn }
-
-func (c racing) Read(ctx context.Context, o op.Op, ro op.ReadOptions) (*op.Result, error) {
-	res, err := c.conn.Read(ctx, o, ro)
-	if err == nil && o.Verb() == op.VerbRank {
-		res = &op.Result{Zxid: res.Zxid, Rank: res.Rank}
-	}
-	return res, err
-}
-
 // receive takes an item from the queue, and acknowledges it, returns it, fails, or crashes.
 func (s *conn) receive() {
 	if s.consumer == nil {
 		s.consumer = must(queues.New(s, jobs))
 	}
 	q := s.consumer
-	if s.w.chance(25) {
-		q = q.Over(racing{s})
-	}
 	r := &check.Receipt{Client: s.client.id, Session: s.id, Queue: queues.Dir + "/" + jobs}
 	s.receipts = append(s.receipts, r)
 	s.w.history.Small.Receipts = append(s.w.history.Small.Receipts, r)

@@ -18,7 +18,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/zkmove"
 )
 
-// The commands in this file are for scripts. The steps of deploy/zookeeper/move.sh use some, and that of release 0.5 all of them.
+// The commands in this file are for scripts.
 
 // serviceArgs checks that the arguments are the name of a service, and one more.
 func serviceArgs(c *cobra.Command, args []string) error {

@@ -22,7 +22,7 @@ type ScriptLock struct {
 // if the script has unset the variables.
 func ScriptLocks() (locks []ScriptLock) {
 	list := os.Getenv("COORD_SESSION_LOCKS")
-	if list == "" { // an earlier release of the command has acquired the lock
+	if list == "" { // the script has unset it
 		return []ScriptLock{{Name: os.Getenv("COORD_LOCK"), Token: os.Getenv("COORD_FENCING_TOKEN")}}
 	}
 

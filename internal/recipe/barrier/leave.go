@@ -205,8 +205,8 @@ func (d *Double) over(ctx context.Context, round op.Zxid) error {
 	}
 }
 
-// end ends a round without members. It also deletes the directory of the members, because members of the first release
-// end a round only that way. If a user has created a node there, the directory stays.
+// end ends a round without members. It also deletes the directory of the members.
+// If a user has created a node there, the directory stays.
 func (d *Double) end(ctx context.Context) error {
 	// Recognised by access/finish.go.
 	ready, members := &op.Delete{Path: d.ready(), If: op.Always}, &op.Delete{Path: d.members(), If: op.Always}

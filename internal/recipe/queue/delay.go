@@ -18,7 +18,7 @@ import (
 //   - After a failed attempt, it has the item's name, and the reason as its data.
 //   - A claim is a lingering node, which becomes such a delay if its session is lost.
 //   - The name of a new item isn't known in the transaction that pushes it. Its delay is a sequence node with the same
-//     czxid. Releases up to 0.2 don't see that connection, and receive the item early.
+//     czxid.
 
 // Delays, and their limits.
 const (

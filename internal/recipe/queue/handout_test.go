@@ -31,17 +31,6 @@ func runBothWays(t *testing.T, name string, test func(*testing.T, *recipetest.Wo
 	t.Run(name, func(t *testing.T) { bothWays(t, test) })
 }
 
-// racing is the connection of a client of release 0.4, which ignores that the state machine hands out items.
-type racing struct{ recipe.Conn }
-
-func (c racing) Read(ctx context.Context, o op.Op, ro op.ReadOptions) (*op.Result, error) {
-	res, err := c.Conn.Read(ctx, o, ro)
-	if err == nil && o.Verb() == op.VerbRank {
-		res.More = false
-	}
-	return res, err
-}
-
 // counting is a connection that counts its requests.
 type counting struct {
 	recipe.Conn

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -14,37 +13,6 @@ import (
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 )
-
-// withoutIndex is the connection of a client of release 0.3, which finds the first available item by listing nodes, and then races for it.
-type withoutIndex struct{ recipe.Conn }
-
-func (c withoutIndex) Read(ctx context.Context, o op.Op, ro op.ReadOptions) (*op.Result, error) {
-	x, ok := o.(*op.Rank)
-	if !ok || op.Base(x.Path) != "items" {
-		return c.Conn.Read(ctx, o, ro)
-	}
-	claims, err := c.Conn.Read(ctx, &op.Children{Path: op.Parent(x.Path) + "/claims", WithStat: true}, ro)
-	if err != nil {
-		return nil, err
-	}
-	claimed, delayed := map[string]bool{}, map[op.Zxid]bool{}
-	for _, n := range claims.Nodes {
-		claimed[op.Base(n.Path)] = true
-		delayed[n.Stat.Czxid] = strings.HasPrefix(op.Base(n.Path), "due-")
-	}
-	items, err := c.Conn.Read(ctx, &op.Children{Path: x.Path, WithStat: true}, op.ReadOptions{Level: op.Eventual, MinZxid: claims.Zxid})
-	if err != nil {
-		return nil, err
-	}
-	res := &op.Result{Zxid: claims.Zxid, Rank: &op.RankInfo{}}
-	for _, n := range items.Nodes {
-		if !claimed[op.Base(n.Path)] && !delayed[n.Stat.Czxid] && n.Stat.Czxid <= claims.Zxid {
-			res.Rank.First = op.Base(n.Path)
-			break
-		}
-	}
-	return res, nil
-}
 
 func must[T any](v T, err error) T {
 	if err != nil {

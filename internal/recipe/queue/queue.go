@@ -8,11 +8,7 @@
 //	/queues/NAME/failed/PP-N        a failed item; the node below it has the number of receipts
 //	/history/queues/NAME/restored   the deleted items that an undo has pushed again; see ledger.go
 //
-// The first release knows only the first three, and can use the same queue. Its receipts aren't counted.
-//
-// receive.go has the steps of a receipt, and consume.go the loop of a worker. From state version 5 on, the state machine chooses the item
-// (handout.go). Before, and in the clients of releases up to 0.4, consumers race for the first item (race.go). Both write the same nodes,
-// so they can share a queue.
+// receive.go has the steps of a receipt, and consume.go the loop of a worker. The state machine chooses the item (handout.go).
 //
 // Guarantees: while an item is claimed, no other consumer receives it. The claim ends with the consumer's session, or
 // when the consumer returns the item or reports a failure. The item then has its old position again; after a lost

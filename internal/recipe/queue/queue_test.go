@@ -219,12 +219,6 @@ func playSeed(seed uint64) error {
 
 func (r *run) consume(ctx context.Context, conn *recipetest.Conn) {
 	q, err := queue.New(conn, "jobs")
-	switch r.w.Rand.IntN(4) {
-	case 0:
-		q = q.Over(withoutIndex{conn})
-	case 1:
-		q = q.Over(racing{conn})
-	}
 	for err == nil {
 		var d *queue.Delivery
 		if d, err = q.Receive(ctx); err != nil {

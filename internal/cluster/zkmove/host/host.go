@@ -74,7 +74,7 @@ func (h *Host) createWork() error {
 	return nil
 }
 
-// saved is the backup of the last export. The script of release 0.5 uses the same name.
+// saved is the backup of the last export.
 func (h *Host) saved() string { return h.work("exported.backup") }
 
 // stamped returns a new name in Work.
