@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 )
@@ -163,23 +162,6 @@ func TestSizeIsRealMemory(t *testing.T) {
 			dir, name := strings.Repeat("/directory", r.IntN(20)), named(8+r.IntN(1<<r.IntN(12)))
 			checkSize(t, creating(x, func(i int) string { return dir + name(i) }))
 		})
-	}
-}
-
-// The limits of a running cluster were chosen for the old count.
-func TestSizeChangesWithStateVersion(t *testing.T) {
-	m := initial()
-	apply := func(o op.Op) { m.Apply(&op.Batch{Requests: []*op.Request{{Op: o}}}) }
-	apply(&op.SetLevel{Level: stateversion.CountedMemory - 1})
-	empty := m.Size()
-	apply(&op.Create{Path: "/" + strings.Repeat("n", 999)})
-	if got := m.Size() - empty; got != 1256 {
-		t.Errorf("a node with a path of 1,000 bytes counts as %d, want 1256", got)
-	}
-	next, _ := m.Memory()
-	apply(&op.SetLevel{Level: stateversion.CountedMemory})
-	if got := m.Size(); got != next || got < 2000 {
-		t.Errorf("Size() = %d in the new version, want %d as announced, with both copies of the name", got, next)
 	}
 }
 

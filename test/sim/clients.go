@@ -30,16 +30,6 @@ func (w *world) newClient(t *task, id int) *client {
 
 func (c *client) move() { c.at = pick(c.w, c.w.members) }
 
-// awaitStateVersion waits until the cluster has that state version, or until the active phase is over.
-func (c *client) awaitStateVersion(level uint32) {
-	for ; !c.w.ending; c.move() {
-		if l := c.at.serving(); l != nil && l.replica.Published().View.Level() >= level {
-			return
-		}
-		c.sleep(100 * time.Millisecond)
-	}
-}
-
 // requestTimeout is how long a client waits for a result.
 const requestTimeout = 3 * time.Second
 
@@ -75,7 +65,7 @@ func (c *client) attempts(calls []*check.Call) []*op.Result {
 					l.served("write")
 				}
 				if !isKnown(got) {
-					gaveUp[i] = c.w.givenUp()
+					gaveUp[i] = c.w.moment()
 				}
 				open--
 				if open == 0 {
@@ -90,7 +80,7 @@ func (c *client) attempts(calls []*check.Call) []*op.Result {
 		case results[i] == nil && sent[i].Abandon():
 			results[i] = &op.Result{Err: op.Errorf(op.NoLeader, "not in time")}
 		case results[i] == nil:
-			gaveUp[i] = c.w.givenUp()
+			gaveUp[i] = c.w.moment()
 		case l.m.corrupted || c.w.chance(2): // the result is lost, or comes from a member with a wrong state
 			results[i] = nil
 		}

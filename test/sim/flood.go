@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/coord-kv/coord/op"
@@ -95,7 +94,7 @@ func (c *client) begin(l *process, r *op.Request) (giveUp func()) {
 		if isKnown(res) {
 			call.Result, call.End = res, c.w.moment()
 		} else {
-			a.GaveUp = c.w.givenUp()
+			a.GaveUp = c.w.moment()
 		}
 		call.Attempts = append(call.Attempts, a)
 	}
@@ -133,13 +132,4 @@ func (c *client) useOldEpoch(old *op.SessionInfo, seq uint64) {
 			c.w.count.Superseded++
 		}
 	})
-}
-
-// givenUp returns the time for Attempt.GaveUp. It is never if some member has state version 1, because such members
-// don't tell the leader how long their clients wait.
-func (w *world) givenUp() check.Moment {
-	if slices.ContainsFunc(w.members, func(m *member) bool { return m.stateVersion != 0 }) {
-		return check.Moment{}
-	}
-	return w.moment()
 }

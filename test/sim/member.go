@@ -37,7 +37,7 @@ type member struct {
 	drift float64       // relative error of its monotonic clock
 	wall  time.Duration // error of its wall clock
 
-	stateVersion uint32 // highest state version that it supports before its upgrade; 0 after that
+	stateVersion uint32 // highest state version of its release; 0 for this release
 
 	corrupted bool // its state is wrong, at least in memory, so its responses don't count
 
@@ -132,8 +132,7 @@ func (m *member) start() {
 		return
 	}
 	if m.stateVersion != 0 && m.w.chance(40) {
-		m.stateVersion = 0
-		m.w.count.Upgrades++
+		m.upgrade()
 	}
 	l := &process{m: m, w: m.w, began: m.w.now, batchAt: m.w.now, access: &diskAccess{d: m.disk}, conditions: map[*condition.Kind]bool{}}
 	if m.w.chance(m.w.profile.CrashAtStart) {
@@ -216,7 +215,8 @@ func (l *process) makeReplica(begin replica.Start) error {
 	r, err := replica.NewReplica(replica.Options{
 		Config: replica.Config{
 			Self: l.m.id, Boot: l.boot, LogTruncated: l.logTruncated, Tick: l.w.profile.Tick, ElectionTicks: l.w.profile.ElectionTicks,
-			MaxLevel: l.m.stateVersion, MinFreeSpace: l.w.profile.spaceMark(), RequestTimeout: l.w.profile.RequestTimeout,
+			MinLevel: l.m.floor(), MaxLevel: l.m.stateVersion,
+			MinFreeSpace: l.w.profile.spaceMark(), RequestTimeout: l.w.profile.RequestTimeout,
 			Name: func(id uint64) string { return l.w.memberOf(id).name }, Addr: l.w.addresses(), OnMembers: l.membersChanged,
 			PreferredLeaders: l.w.profile.preferredBy(l.m), Raise: l.raise, Clear: l.clear,
 		},
@@ -314,6 +314,7 @@ func (l *process) drive() error {
 			return err
 		}
 		l.record()
+		l.checkFloor()
 		l.stepping = false
 		if l.tick || l.replica.Pending() {
 			l.wake()

@@ -61,8 +61,7 @@ func (o *operator) run() {
 		open := slices.IndexFunc(list, func(m op.Member) bool { return m.ID == 0 })
 		lost := slices.IndexFunc(list, func(m op.Member) bool { return o.wiped(m) && m.Target != op.NoRole })
 		switch {
-		case len(list) == 0:
-			o.upgrade()
+		case len(list) == 0: // the leader hasn't recorded the members yet
 		case open >= 0 && w.chance(80):
 			o.join(list[open].Name)
 		case lost >= 0:
@@ -85,20 +84,6 @@ func (o *operator) wiped(m op.Member) bool { return m.ID != 0 && o.w.memberOf(m.
 func (o *operator) flush() bool {
 	o.unsure = o.unsure && !isDecided(o.send("", &op.RemoveMember{}))
 	return !o.unsure
-}
-
-// upgrade restarts a member with the new release, or raises the state version if all have it.
-func (o *operator) upgrade() {
-	w := o.w
-	if i := slices.IndexFunc(w.members, func(m *member) bool { return m.stateVersion != 0 }); i >= 0 {
-		if m := w.members[i]; !w.tooMuch(m, 0) {
-			m.end(false)
-			m.stateVersion = 0
-			m.start()
-		}
-	} else if l := o.at.process; l != nil {
-		l.input(func() { l.core.Upgrade() })
-	}
 }
 
 // act does something at random, whether a change is in progress or not.

@@ -39,7 +39,7 @@ type Profile struct {
 	Configurers         int           // clients that change a configuration
 	Flood               bool          // a client sends many writes without waiting
 	SlowFaults          bool          // disks and links also become slow, and the cluster is overloaded
-	Upgrade             bool          // the members start with state version 1, and are upgraded one by one
+	Upgrade             bool          // the members start with an earlier release, and are upgraded one by one
 	OneWrongClock       bool          // only the first member's wall clock goes wrong; otherwise that of any member
 
 	Preferred [][]string // lists of preferred leaders, which the members get in turn; may be empty
@@ -110,7 +110,7 @@ type Counters struct {
 	Pushed, Received, Acked, Added, Begun, Ended, Passed, Opened, Joined, Listed                int
 	Registered, Resolved, Configured, RolledBack, TakenUp, Ran, Skipped                         int
 	Delayed, Spared, Reaped, Revoked, HangUps, Withdrawn, Adopted, Yielded                      int
-	FullDisks, Upgrades, TakeOvers, Superseded, Deadlines, Returned                             int
+	FullDisks, Upgrades, RaisedToFloor, TakeOvers, Superseded, Deadlines, Returned              int
 	SlowDisks, StalledDisks, Delays, LostPackets, NarrowLinks, BlockedFrames, Overloads         int
 	PastReads, PastGone, JournalFlips, Erased                                                   int
 }
@@ -133,7 +133,7 @@ func (c *Counters) fields() []*int {
 		&c.Pushed, &c.Received, &c.Acked, &c.Added, &c.Begun, &c.Ended, &c.Passed, &c.Opened, &c.Joined, &c.Listed,
 		&c.Registered, &c.Resolved, &c.Configured, &c.RolledBack, &c.TakenUp, &c.Ran, &c.Skipped,
 		&c.Delayed, &c.Spared, &c.Reaped, &c.Revoked, &c.HangUps, &c.Withdrawn, &c.Adopted, &c.Yielded,
-		&c.FullDisks, &c.Upgrades, &c.TakeOvers, &c.Superseded, &c.Deadlines, &c.Returned,
+		&c.FullDisks, &c.Upgrades, &c.RaisedToFloor, &c.TakeOvers, &c.Superseded, &c.Deadlines, &c.Returned,
 		&c.SlowDisks, &c.StalledDisks, &c.Delays, &c.LostPackets, &c.NarrowLinks, &c.BlockedFrames, &c.Overloads,
 		&c.PastReads, &c.PastGone, &c.JournalFlips, &c.Erased,
 	}

@@ -11,7 +11,6 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
@@ -88,9 +87,7 @@ func (w *world) startMembers() {
 	r := rand.New(rand.NewPCG(w.profile.Seed, 1))
 	for range w.profile.Members {
 		m := w.newMember(r)
-		if w.profile.Upgrade {
-			m.stateVersion = 1 + uint32(w.profile.Seed)%(fsm.MaxLevel-1) // that of any earlier release
-		}
+		m.stateVersion = w.profile.firstRelease()
 		w.members = append(w.members, m)
 	}
 	if p := w.profile; p.OneWrongClock && p.Members > 1 && p.MinVoters != 1 {
@@ -99,6 +96,9 @@ func (w *world) startMembers() {
 	}
 	for _, m := range w.members {
 		w.after(w.between(0, 100*time.Millisecond), m.start)
+	}
+	if w.profile.Upgrade {
+		w.spawn(w.upgradeMembers)
 	}
 }
 
@@ -120,6 +120,19 @@ func (w *world) startClients() {
 			w.spawn(func(t *task) { w.newClient(t, 3+3*id).watchAll() })
 		}
 	}
+	if !w.profile.beginsBelowFloor() {
+		w.startCurrentClients()
+		return
+	}
+	w.spawn(func(t *task) {
+		w.newClient(t, 399).awaitFloor()
+		w.startCurrentClients()
+	})
+}
+
+// startCurrentClients starts the clients that rely on today's rules. The others also write the data
+// of old releases.
+func (w *world) startCurrentClients() {
 	if w.profile.Flood {
 		w.spawn(func(t *task) { w.newClient(t, 400).flood() })
 	}

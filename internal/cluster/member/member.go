@@ -27,7 +27,6 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/storage"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/internal/protocol/condition"
-	"github.com/coord-kv/coord/internal/protocol/support"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -383,7 +382,6 @@ func (m *Member) start(ctx context.Context, g *errgroup.Group) error {
 		return err
 	}
 	cfg := m.cfg.Replica
-	cfg.OldestPeer = min(support.OldestVersion, cmp.Or(cfg.MaxLevel, fsm.MaxLevel)) // tests lower MaxLevel to get an old state version
 	if cfg.LogTruncated, err = m.torn(); err != nil {
 		return err
 	}

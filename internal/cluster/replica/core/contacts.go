@@ -110,7 +110,7 @@ func (k *contacts) receive(from uint64, payload []byte) error {
 		return err
 	}
 	c, x := k.c, k.edit(from)
-	k.setTooOld(from, b.Speaks < c.cfg.OldestPeer)
+	k.setTooOld(from, b.Speaks < c.cfg.MinLevel)
 	if x.tooOld {
 		return nil
 	}

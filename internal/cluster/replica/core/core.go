@@ -12,6 +12,7 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/cluster/replica/raftlog"
 	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/protocol/support"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/session"
 	"github.com/coord-kv/coord/watch"
@@ -42,7 +43,7 @@ type Config struct {
 	// RequestTimeout is how long clients wait for the result of Submit; 0 for no limit.
 	RequestTimeout time.Duration
 	MaxLevel       uint32        // highest state version that this member supports; fsm.MaxLevel by default
-	OldestPeer     uint32        // state version that another member must support to take part; 0 for any
+	MinLevel       uint32        // lowest state version that it serves, and that others must support; support.OldestVersion by default
 	RaiseAfter     time.Duration // how long all members must have supported a higher state version before it is used; 24 h by default
 
 	Name func(id uint64) string // returns the name of a member that isn't in the state; nil to use ids
@@ -211,6 +212,9 @@ func New(cfg Config, start Start) (*Core, error) {
 	}
 	if cfg.MaxLevel == 0 {
 		cfg.MaxLevel = fsm.MaxLevel
+	}
+	if cfg.MinLevel == 0 {
+		cfg.MinLevel = support.OldestVersion
 	}
 	if cfg.RaiseAfter == 0 {
 		cfg.RaiseAfter = DefaultRaiseAfter
@@ -424,7 +428,7 @@ func (c *Core) Ready(now Clock) (Work, bool) {
 	c.truncatedLog.iterate()
 	c.keepalives.iterate()
 	c.reaper.iterate()
-	c.upgrade.setInitial()
+	c.upgrade.iterate()
 	c.membership.iterate()
 	c.requests.iterate()
 	c.handover.iterate()

@@ -67,8 +67,16 @@ func newCluster(t *testing.T, n int) *cluster {
 	return c
 }
 
-// found starts a cluster with n members. The first one leads.
+// found starts a cluster with n members. The first one leads, and all serve.
 func (c *cluster) found(n int, cfg Config) {
+	c.launch(n, cfg)
+	if c.cores[1].Leader() != 1 || !c.cores[uint64(n)].pub.Serving {
+		c.t.Fatal("the first member doesn't lead, or the last doesn't serve")
+	}
+}
+
+// launch starts n new members, and lets the first one campaign.
+func (c *cluster) launch(n int, cfg Config) {
 	c.cores = map[uint64]*Core{}
 	c.disks = map[uint64]*memDisk{}
 	c.dead = map[uint64]bool{}
@@ -85,9 +93,6 @@ func (c *cluster) found(n int, cfg Config) {
 	}
 	c.cores[1].Campaign()
 	c.ticks(cmp.Or(c.firstTicks, 3))
-	if c.cores[1].Leader() != 1 || !c.cores[uint64(n)].pub.Serving {
-		c.t.Fatal("the first member doesn't lead, or the last doesn't serve")
-	}
 }
 
 // start starts a member with the content of its disk.
@@ -221,7 +226,6 @@ func (c *cluster) iterate(id uint64) {
 		if slices.ContainsFunc(core.ready.CommittedEntries, isChange) && (!w.Sync || w.HardState == nil) {
 			c.t.Errorf("%d doesn't sync its commit index before it applies a change", id)
 		}
-		c.checkVerbs(id, w.Entries)
 		c.disks[id].write(w)
 		core.Persisted()
 	}
@@ -272,27 +276,6 @@ func (c *cluster) checkDurable(id uint64, m Message) {
 		}
 		if msg.GetType() == raftpb.MsgAppResp && !msg.GetReject() && msg.GetIndex() > last {
 			c.t.Errorf("%d acknowledges entry %d, but its disk ends at %d", id, msg.GetIndex(), last)
-		}
-	}
-}
-
-// checkVerbs fails the test if a member with state version 1 would store a request that the old release can't decode.
-func (c *cluster) checkVerbs(id uint64, entries []*raftpb.Entry) {
-	if c.disks[id].cfg.MaxLevel != 1 {
-		return
-	}
-	for _, e := range entries {
-		if len(e.GetData()) == 0 {
-			continue
-		}
-		b, err := op.DecodeBatch(e.GetData())
-		if err != nil {
-			c.t.Fatal(err)
-		}
-		for _, r := range b.Requests {
-			if v := r.Op.Verb(); v > op.VerbSetLimits {
-				c.t.Errorf("%d, which speaks state version 1, was sent a %s", id, v)
-			}
 		}
 	}
 }

@@ -160,12 +160,6 @@ func TestRemovalKeepsTheMajority(t *testing.T) {
 	c.voters(1, "[1 2 3] [1 3]")
 }
 
-func TestNoChangeInStateVersion1(t *testing.T) {
-	c := &cluster{t: t}
-	c.found(3, Config{MaxLevel: 1, Addr: func(uint64) string { return "host" }})
-	c.change(&op.SetMember{Name: "4"}, "coord upgrade") // the harness checks what enters the logs
-}
-
 func TestUncommittedCancelStopsTheChange(t *testing.T) {
 	c := changing(t, 3)
 	c.change(&op.RemoveMember{Name: "3"}, "")

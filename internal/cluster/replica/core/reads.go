@@ -145,11 +145,14 @@ func (q *reads) confirmed(rs raft.ReadState) {
 	}
 }
 
+// usable reports whether the state may answer reads once it is fresh enough.
+func (q *reads) usable() bool { return !q.c.quarantine.halted() && !q.c.upgrade.belowFloor() }
+
 // settle updates how fresh the state is.
 func (q *reads) settle() {
 	for range q.fresh {
 		first := q.fresh[0]
-		if q.c.quarantine.halted() || q.c.upgrade.tooOld() || first.start == 0 || q.c.applied < first.index {
+		if !q.usable() || first.start == 0 || q.c.applied < first.index {
 			return
 		}
 		// The start of the round counts, not this moment. Otherwise a member that is always far behind would seem current.
@@ -172,7 +175,7 @@ func (q *reads) halt() {
 
 // answer answers all reads for which the published view is fresh enough.
 func (q *reads) answer() {
-	q.asked = q.sift(q.asked, func(r *Read) bool { return !q.c.quarantine.halted() && q.c.applied >= r.round.index })
+	q.asked = q.sift(q.asked, func(r *Read) bool { return q.usable() && q.c.applied >= r.round.index })
 	q.waiting = q.sift(q.waiting, q.early)
 	if q.round != nil {
 		q.round.reads = q.sift(q.round.reads, q.early)

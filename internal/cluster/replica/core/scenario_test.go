@@ -26,7 +26,7 @@ import (
 // order in which it came: answers and warnings. Time passes only during "ticks", and while a command waits. Raft draws
 // election timeouts at random, so scenarios wait for elections and don't count ticks for them.
 //
-//	cluster N [max-level=L] [ticks=T]    a cluster of N members after T ticks (3); the first one leads, and all serve
+//	cluster N [max-level=L] [min-level=L] [ticks=T]    a cluster of N members after T ticks (3); the first one leads, and all serve
 //	ticks N                           advances the time by N ticks on all members
 //	run                               delivers all frames, without a tick
 //	stall DURATION                    time without ticks, as if all loops were blocked
@@ -40,7 +40,7 @@ import (
 //	elect nX                          waits until nX leads
 //	leaves nX                         waits until another member than nX leads
 //	handover nX
-//	kill nX..., restart nX [max-level=L] [lose=ENTRIES] [accept]    kill loses nothing that was synced
+//	kill nX..., restart nX [max-level=L] [min-level=L] [lose=ENTRIES] [accept]    kill loses nothing that was synced
 //	cut nX [nY]                       interrupts the connections between nX and nY, or between nX and all others
 //	drop [from=nX] [to=nY] [kind=K]   loses all such frames
 //	hold [from=nX] [to=nY] [kind=K]   holds back the next such frame
@@ -212,7 +212,7 @@ func (s *scenario) found(w *words) {
 	s.rules = nil
 	s.held = nil
 	s.calls = nil
-	s.c.found(w.number(0), Config{MaxLevel: uint32(w.uint("max-level"))})
+	s.c.found(w.number(0), Config{MaxLevel: uint32(w.uint("max-level")), MinLevel: uint32(w.uint("min-level"))})
 }
 
 // warn shows warnings to operators, except those of Raft, because they depend on random timeouts.
@@ -307,6 +307,9 @@ func (s *scenario) restart(w *words) {
 	id := w.member(0)
 	if l := w.uint("max-level"); l != 0 {
 		s.c.disks[id].cfg.MaxLevel = uint32(l)
+	}
+	if l := w.uint("min-level"); l != 0 {
+		s.c.disks[id].cfg.MinLevel = uint32(l)
 	}
 	d := s.c.disks[id]
 	if n := w.uint("lose"); n != 0 {

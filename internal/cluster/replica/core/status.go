@@ -67,12 +67,10 @@ func (c *Core) serves() (bool, string) {
 		return false, "replaying the log"
 	case !c.reads.serving && c.lead == 0:
 		return false, "no leader is known yet"
-	case c.upgrade.tooOld() && !c.upgrade.newCluster:
-		return false, "the state version must rise first; if the leader runs the previous release, run coord upgrade there"
+	case c.upgrade.belowFloor():
+		return false, c.upgrade.reason()
 	case !c.reads.serving:
 		return false, "catching up with the leader"
-	case c.upgrade.awaitsInitial():
-		return false, "the new cluster is choosing its state version"
 	case c.membership.joining():
 		return false, "joining the cluster: this member doesn't have its final role yet"
 	case c.lead == 0:

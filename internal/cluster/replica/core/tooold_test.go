@@ -10,11 +10,11 @@ import (
 // TestPeerTooOld: a member of a release before the window gets no frames and counts as down, until it is upgraded.
 func TestPeerTooOld(t *testing.T) {
 	c := &cluster{t: t}
-	c.found(3, Config{MaxLevel: 4})
+	c.found(3, Config{MaxLevel: 4, MinLevel: 4})
 	reported := map[string]bool{}
 	for _, id := range []uint64{1, 2} {
 		cfg := &c.cores[id].cfg
-		cfg.MaxLevel, cfg.OldestPeer = 5, 5
+		cfg.MaxLevel, cfg.MinLevel = 5, 5
 		cfg.Raise = func(k *condition.Kind, subject, _ string, _ ...any) {
 			reported[subject] = reported[subject] || k == condition.PeerTooOld
 		}

@@ -1,9 +1,12 @@
 package core
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"time"
 
+	"github.com/coord-kv/coord/internal/protocol/support"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -13,8 +16,10 @@ import (
 // members change their behaviour at that entry. A new cluster has no old release to go back to, so it starts with the
 // highest version that all its members support.
 //
-// A state below the support window is replayed by its own rules, but never served. The leader's first proposal raises it, which
-// all members in the window can apply.
+// A state below the floor (Config.MinLevel) is replayed by its own rules, but never served. The
+// leader's first proposal raises it to the floor, which all members in the support window can apply.
+// A migration at the start wouldn't do: a stopped member doesn't know how much of its log is
+// committed, so members would change their rules at different entries.
 //
 // A member that doesn't support the version of the state stops. It isn't a candidate either, because it couldn't lead.
 
@@ -24,7 +29,7 @@ const DefaultRaiseAfter = 24 * time.Hour
 type upgrade struct {
 	c              *Core
 	newCluster     bool   // the cluster is new, and the version with which it starts isn't set yet
-	waitedTicks    int    // ticks for which this member has known a leader, and waited for that version
+	waitedTicks    int    // ticks for which this member has known a leader below the floor
 	supportedSince uint64 // Clock.Mono since when all connected members have supported a newer version; 0 if one doesn't
 	proposed       uint32 // the version that this leader has proposed
 }
@@ -42,6 +47,15 @@ func (u *upgrade) common() uint32 {
 	version := u.c.cfg.MaxLevel
 	for _, m := range u.c.members() {
 		version = min(version, m.Speaks)
+	}
+	return version
+}
+
+// commonToConnected is common without the members that are down.
+func (u *upgrade) commonToConnected() uint32 {
+	version := u.c.cfg.MaxLevel
+	for _, m := range u.c.members() {
+		version = min(version, cmp.Or(m.Speaks, version))
 	}
 	return version
 }
@@ -64,8 +78,9 @@ func (u *upgrade) tick() {
 	if len(u.c.machine.Membership().Members) > 0 {
 		u.newCluster = false // a member that joins has an empty log too
 	}
-	if u.awaitsInitial() {
+	if u.belowFloor() && u.c.lead != 0 {
 		u.waitedTicks++
+		u.askForFloor()
 	}
 	switch common := u.common(); {
 	case common == 0:
@@ -79,7 +94,7 @@ func (u *upgrade) tick() {
 }
 
 func (u *upgrade) raise(version uint32) {
-	if version <= u.proposed {
+	if version <= max(u.proposed, u.c.machine.Level()) {
 		return
 	}
 	u.proposed = version
@@ -123,32 +138,51 @@ func (u *upgrade) upgradeRequest(payload []byte) error {
 	return nil
 }
 
-// setInitial sets the state version of a new cluster, as soon as its first leader has heard from all members.
-func (u *upgrade) setInitial() {
+// iterate raises the state versions that can't wait: that of a new cluster, and one below the floor.
+func (u *upgrade) iterate() {
+	c := u.c
 	u.newCluster = u.newCluster && u.c.machine.Level() < u.c.cfg.MaxLevel
-	if u.newCluster && u.c.isLeader() {
-		if common := u.common(); common > u.c.machine.Level() {
-			u.raise(common)
+	switch {
+	case !c.isLeader() || c.quarantine.halted():
+	case u.newCluster:
+		// A member that stays silent for an election timeout isn't waited for.
+		if u.common() != 0 || u.waitedTicks >= c.cfg.ElectionTicks {
+			u.raise(u.commonToConnected())
 		}
-	}
-	if u.tooOld() && u.c.isLeader() && !u.awaitsInitial() && !u.c.quarantine.halted() {
-		u.raise(u.c.cfg.OldestPeer)
+	// Until a leader has applied the entries of earlier terms, its state may only be behind. It waits
+	// for the reaper too, whose deletions would otherwise be queued ahead of the raise.
+	case u.belowFloor() && c.leading && !c.reaper.holdsWrites():
+		u.raise(c.cfg.MinLevel)
 	}
 }
 
-// tooOld reports whether the state is below the support window.
-func (u *upgrade) tooOld() bool { return u.c.machine.Level() < u.c.cfg.OldestPeer }
-
-// awaitsInitial reports whether the version of a new cluster is about to be set. The member waits for an election timeout at most,
-// in case another one is down.
-func (u *upgrade) awaitsInitial() bool {
-	unset := u.newCluster && u.c.machine.Level() < u.c.cfg.MaxLevel
-	return unset && u.c.lead != 0 && u.waitedTicks < u.c.cfg.ElectionTicks
+// askForFloor asks a leader of the previous release to raise the state to the floor. Such a leader
+// would serve the old version for another day, in which this member couldn't.
+func (u *upgrade) askForFloor() {
+	c := u.c
+	leader := c.contacts.of(c.lead)
+	if leader.Speaks == c.cfg.MinLevel && leader.Level < c.cfg.MinLevel {
+		c.send(c.lead, true, FrameUpgrade, nil)
+	}
 }
 
-// holdsRequests reports whether requests have to wait until this leader has proposed the version of a new cluster.
-func (u *upgrade) holdsRequests() bool {
-	return (u.awaitsInitial() || u.tooOld()) && u.c.isLeader() && u.proposed == 0
+// belowFloor reports whether this member must not serve its state. That includes the empty state of
+// a new member.
+func (u *upgrade) belowFloor() bool { return u.c.machine.Level() < u.c.cfg.MinLevel }
+
+// holdsRequests reports whether requests have to wait, because they could be decided below the floor.
+func (u *upgrade) holdsRequests() bool { return u.belowFloor() && u.proposed == 0 }
+
+// reason says what a member waits for whose state is below the floor.
+func (u *upgrade) reason() string {
+	c := u.c
+	switch {
+	case !c.isLeader() && c.contacts.of(c.lead).Level >= c.cfg.MinLevel:
+		return "catching up with the leader"
+	case u.newCluster:
+		return "the new cluster is choosing its state version"
+	}
+	return fmt.Sprintf("waiting for state version %d, which needs release %s or later on all members", c.cfg.MinLevel, support.OldestRelease)
 }
 
 // checkLevel stops the member if it doesn't support the version of the state.

@@ -10,7 +10,7 @@ import (
 func unheard(t *testing.T) *cluster {
 	c := &cluster{t: t}
 	c.drop = func(e envelope) bool { return e.from == 3 && e.m.Kind == FrameMemberState }
-	c.found(3, Config{})
+	c.launch(3, Config{})
 	return c
 }
 
@@ -35,8 +35,8 @@ func TestNewClusterIsReadyWithoutOneMember(t *testing.T) {
 	c := unheard(t)
 	c.ticks(c.cores[1].cfg.ElectionTicks)
 	for id := range uint64(2) {
-		if s := c.cores[id+1].Status(); !s.Ready {
-			t.Errorf("after an election timeout, %d isn't ready: %s", id+1, s.Reason)
+		if s := c.cores[id+1].Status(); !s.Ready || s.Level != fsm.MaxLevel {
+			t.Errorf("after an election timeout, %d has state version %d, and isn't ready because %q", id+1, s.Level, s.Reason)
 		}
 	}
 }
