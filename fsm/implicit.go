@@ -20,8 +20,8 @@ import (
 //     but a recipe. Otherwise it would take the client's data with it.
 //   - When it is empty, it stays as long as a past holder does; see leftovers.go.
 //
-// A recipe's request is recognised by its form, so that this also works with the Go clients of
-// earlier releases. Decisions depend on these forms, so a change needs a new state version.
+// A recipe's request has no mark in the log, and is recognised by its form. Decisions depend on
+// these forms, so a change needs a new state version.
 
 const overridesDir = locknode.HistoryDir + "/services"
 

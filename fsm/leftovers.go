@@ -39,7 +39,7 @@ func (s *state) inUse(n *node) bool {
 		members, ok := s.nodes.Get(op.Join(barrier, recipenode.Members))
 		return ok && members.children() > 0
 	}
-	// Clients of the first release can end a round only by deleting both.
+	// The two directories of a round that has begun are deleted together.
 	if barrier := barrierOf(path, recipenode.Members); barrier != "" {
 		_, begun := s.nodes.Get(op.Join(barrier, recipenode.Ready))
 		return begun

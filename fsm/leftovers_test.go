@@ -14,7 +14,7 @@ const (
 	week = 7 * day
 )
 
-// oldClient sends the requests of the Go client of release 0.7, and plays the leader's reaper.
+// oldClient sends the requests that logs of state version 7 have, and plays the leader's reaper.
 type oldClient struct {
 	t       *testing.T
 	m       *machine

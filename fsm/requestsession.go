@@ -35,7 +35,7 @@ func compareRequestSessions(a, b requestSession) int {
 
 func (r request) exists() bool { return r.claim != 0 }
 
-// append appends nothing for other sessions, whose records are those of earlier releases.
+// append appends nothing for other sessions, whose records keep the format of state version 5.
 func (r request) append(b []byte) []byte {
 	if !r.exists() {
 		return b

@@ -123,7 +123,7 @@ func throughCheckpoint(t *testing.T, m *machine) *machine {
 	return loaded
 }
 
-// Before its state version, a prefix rule fails as it does at a member of the previous release.
+// Before its state version, a prefix rule fails, so an old log is replayed with the same results.
 // The upgrade gives no rule a new meaning.
 func TestPrefixRulesAndUpgrade(t *testing.T) {
 	m := initial()

@@ -22,6 +22,7 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/internal/protocol/support"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/op/wire"
 	"github.com/coord-kv/coord/test/testenv"
@@ -79,7 +80,7 @@ func readOldAnswers(t *testing.T, r release) (memberStatus, map[string]any) {
 // checkOldState replays the log up to the last entry that the release applied. The state must have the same
 // digest.
 func checkOldState(t *testing.T, r release, then memberStatus) {
-	store, found, err := storage.Open(storage.Options{Dir: unpackOldData(t, r), Logger: slog.New(slog.DiscardHandler)})
+	store, found, err := storage.Open(storage.Options{Dir: unpack(t, r.directory()), Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,15 +129,27 @@ func checkParts(t *testing.T, what string, old release, v *fsm.View) {
 	}
 }
 
-// checkOldAnswers sends the same requests to the tested program, before and after it raises the state version. The
-// answers must be the same, but may have new fields.
+// checkOldAnswers sends the same requests to the tested program, at the floor and at the newest
+// state version. The answers must be the same, but may have new fields.
 func checkOldAnswers(t *testing.T, r release, answers map[string]any) {
 	c := &cluster{t: t, env: steady}
 	p := c.add(t)
-	p.dir = unpackOldData(t, r)
+	p.dir = unpack(t, r.directory())
 	t.Cleanup(c.stop)
 	c.start(p)
 	c.waitReady(p)
+	if got := p.status(t).StateLevel; got != support.OldestVersion {
+		t.Errorf("the member is ready with state version %d, want %d", got, support.OldestVersion)
+	}
+
+	const limits = "GET /v1/cluster/limits"
+	raised := maps.Clone(answers[limits].(map[string]any))
+	maps.Copy(raised, map[string]any{ // the defaults of state version 4
+		"txn_ops": 65_536.0, "changed_nodes": 65_536.0, "ephemerals": 65_536.0, "event_bytes": float64(2 << 20), "acl_entries": 1024.0,
+	})
+	answers = maps.Clone(answers)
+	answers[limits] = raised
+
 	check := func() {
 		for _, request := range slices.Sorted(maps.Keys(answers)) {
 			if now := parseAnswer(t, askOld(t, p, request)); !contains(now, answers[request]) {
@@ -148,13 +161,6 @@ func checkOldAnswers(t *testing.T, r release, answers map[string]any) {
 	if out, err := c.upgradeAt(p); err != nil {
 		t.Errorf("coord upgrade: %v\n%s", err, out)
 	}
-	const limits = "GET /v1/cluster/limits"
-	raised := maps.Clone(answers[limits].(map[string]any))
-	maps.Copy(raised, map[string]any{ // the defaults of state version 4
-		"txn_ops": 65_536.0, "changed_nodes": 65_536.0, "ephemerals": 65_536.0, "event_bytes": float64(2 << 20), "acl_entries": 1024.0,
-	})
-	answers = maps.Clone(answers)
-	answers[limits] = raised
 	check()
 }
 
@@ -346,9 +352,10 @@ func writeEveryKind(t *testing.T, p *process, name string) {
 	}
 }
 
-func unpackOldData(t *testing.T, r release) string {
+// unpack returns a new directory with the files of an archive.
+func unpack(t *testing.T, archive string) string {
 	t.Helper()
-	f, err := os.Open(r.directory())
+	f, err := os.Open(archive)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -327,7 +327,7 @@ func (l *leakTest) stopAndReadFiles() {
 	files := []string{l.file("audit"), l.file("audit.1")}
 	filepath.WalkDir(l.process.dir, func(path string, d fs.DirEntry, _ error) error {
 		if d.Name() == "admin.sock" {
-			l.Error("the socket is left, so an older release can't start")
+			l.Error("the socket is left after a clean stop")
 		} else if !d.IsDir() && d.Name() != "reserve" {
 			files = append(files, path)
 		}

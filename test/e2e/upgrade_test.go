@@ -241,6 +241,17 @@ func (l *load) write(ctx context.Context, path string, at int) {
 	}
 }
 
+// await waits for so many more acknowledged writes.
+func (l *load) await(more int) {
+	count := func() int {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return len(l.written)
+	}
+	want := count() + more
+	pollUntil(l.c.t, "more writes", func() bool { return count() >= want })
+}
+
 func (l *load) stop() {
 	l.cancel()
 	l.clients.Wait()

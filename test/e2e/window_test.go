@@ -3,7 +3,6 @@ package e2e
 import (
 	"errors"
 	"flag"
-	"fmt"
 	"strings"
 	"testing"
 
@@ -28,8 +27,9 @@ func TestWindowBeginsAtLastRelease(t *testing.T) {
 	}
 }
 
-// TestOlderReleases runs a cluster of each release before the support window. New clients and a new member say that it is too old.
-// It is then upgraded as they advise, by stopping all members.
+// TestOlderReleases runs a cluster of each release before the support window. New clients and a new
+// member say that it is too old. All members are then killed under load, one of them far behind.
+// They start with this release, and rise to the floor with every acknowledged write.
 func TestOlderReleases(t *testing.T) {
 	testenv.Long(t)
 	older := releases[:len(releases)-1]
@@ -54,8 +54,10 @@ func TestOlderReleases(t *testing.T) {
 				return code/100 == 2
 			})
 
+			load := startLoad(&cluster{t: t, members: n[1:]})
+			load.await(100)
 			for _, p := range n {
-				p.terminate()
+				p.kill()
 				p.program = binary
 			}
 			for _, p := range n {
@@ -64,7 +66,10 @@ func TestOlderReleases(t *testing.T) {
 			for _, p := range n {
 				c.waitReady(p)
 			}
-			c.sameState(r.stateVersion)
+			load.await(100)
+			load.stop()
+			load.check(n[0])
+			c.sameState(support.OldestVersion)
 			expectOutput(t, 0, "yes", nil, binary, "get", "/kept", "-e", n[0].http)
 			expectCommandsWork(t, binary, n[0])
 			expectOutput(t, 0, "the state has version", nil, binary, "upgrade", "-e", n[0].http)
@@ -74,7 +79,7 @@ func TestOlderReleases(t *testing.T) {
 }
 
 // TestOlderReleasesState: for a day after their upgrade, members of the last release have the state
-// version of the one before. New commands and a new member work with them, also while it rises.
+// version of the one before. The first new member makes them raise it, while clients write.
 func TestOlderReleasesState(t *testing.T) {
 	testenv.Long(t)
 	before, last := releases[len(releases)-2], releases[len(releases)-1]
@@ -87,13 +92,16 @@ func TestOlderReleasesState(t *testing.T) {
 	c.sameState(before.stateVersion)
 
 	p, newest := c.members[0], c.members[1]
-	expectCommandsWork(t, binary, p)
+	load := startLoad(c)
+	load.await(10)
 	c.replace(newest, binary)
-	expectCommandsWork(t, binary, newest)
-	c.sameState(before.stateVersion)
+	c.sameState(last.stateVersion)
+	load.stop()
+	load.check(newest)
+	expectCommandsWork(t, binary, p)
+	expectCommandsWork(t, program, newest)
 
-	expectOutput(t, 0, "may stop", nil, binary, "members", "may-stop", "-e", "unix:"+p.dir+"/admin.sock")
-	expectOutput(t, 0, fmt.Sprint("the state has version ", last.stateVersion), nil, binary, "upgrade", "-e", p.http)
+	c.replace(newest, program) // the way back is open
 	c.sameState(last.stateVersion)
 	if before.stateVersion < last.stateVersion {
 		c.expectStateTooNew(newest, oldest)

@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -204,25 +203,16 @@ func TestZooKeeperSessionMoves(t *testing.T) {
 	}
 }
 
-// TestZooKeeperPortAfterUpgrade: with the data of the last release without the port, the port serves after coord upgrade.
-func TestZooKeeperPortAfterUpgrade(t *testing.T) {
+// TestZooKeeperPortOnOldData: the port serves data from before it existed.
+func TestZooKeeperPortOnOldData(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 	c := &cluster{t: t, env: steady, prepare: withZooKeeperPort(t)}
 	p := c.add(t)
-	p.dir = unpackOldData(t, releases[1])
+	p.dir = unpack(t, releases[1].directory())
 	t.Cleanup(c.stop)
 	c.start(p)
 	c.waitReady(p)
-	if _, err := p.dialZK(t, withoutPings); err == nil || err == zkclient.ErrExpired {
-		t.Errorf("before the upgrade, the handshake ends with the error %v; want a closed connection", err)
-	}
-	pollUntil(t, "a log line about the port that names coord upgrade", func() bool {
-		return regexp.MustCompile(`ZooKeeper port.*coord upgrade`).MatchString(p.log.String())
-	})
-	if out, err := c.upgradeAt(p); err != nil {
-		t.Fatalf("coord upgrade: %v\n%s", err, out)
-	}
 	client := p.connectZK(t, withoutPings)
 	if reply, _ := callZK(t, client, jute.OpGetData, zkRead("/before/a/b", false)); reply.Body.String() != "changed" {
 		t.Error("a node of the old release has other data")

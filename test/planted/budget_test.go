@@ -12,9 +12,6 @@ func init() {
 		{"budget-measurement-stays-local", "a follower whose memory is used up doesn't stop the writes at the others", []edit{
 			{"internal/cluster/replica/core/memory.go", `uint64(m.own)`, `uint64(m.c.cfg.MaxData)`},
 		}, "internal/cluster/replica/core:MeasuredMemory"},
-		{"budget-upgrade-fills", "the state version rises although its count makes the cluster full", []edit{
-			{"internal/cluster/replica/core/upgrade.go", `case u.c.memory.upgradeFills():`, `case false:`},
-		}, "internal/cluster/replica/core:UpgradeDoesNotFill"},
 		{"budget-export-uncounted", "a slow export keeps its state for ever", []edit{
 			{"api/export.go", `defer c.hold(frontend.WholeState)()`, `_ = frontend.LargeAnswer`},
 		}, "api:SlowReadersOfOldStates"},

@@ -29,7 +29,7 @@
 //
 // A record has the node before a change, the caller and its session, and the ACL from before the request. With rules, it also has the entries
 // of the node's rule that grant read, so long rules make the history shorter. The record of a deletion has the node's quota and next sequence
-// number. Release 0.4 wrote no session, rule or sequence number. It ignores them in newer records, so both releases open each other's files.
+// number. A record of release 0.4 has no session, rule or sequence number.
 //
 // # Scans
 //

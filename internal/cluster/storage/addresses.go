@@ -2,7 +2,7 @@ package storage
 
 import "strings"
 
-// addressesKey has one entry on each line. Release 0.10 ignores the key.
+// addressesKey has one entry on each line.
 const addressesKey = "addresses"
 
 // Addresses returns what SetAddresses has stored.

@@ -14,7 +14,7 @@ import (
 const (
 	identityKey     = "identity"
 	bootKey         = "boot"
-	skippedKey      = "skipped" // boot numbers that RandomBoot has skipped; the first release ignores the key
+	skippedKey      = "skipped" // boot numbers that RandomBoot has skipped
 	peersKey        = "peers"
 	checkpointKey   = "checkpoint"
 	truncatedKey    = "torn"

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// startsKey has times in seconds since 1970. Release 0.5 ignores the key.
+// startsKey has times in seconds since 1970.
 const startsKey = "starts"
 
 // StartTimes returns what SetStartTimes has stored, in whole seconds.

@@ -21,7 +21,8 @@ import (
 // VerbsHeader is in the response to the handshake of a WebSocket. It has the names of the verbs that the member can decode.
 const VerbsHeader = "Coord-Verbs"
 
-// writeVersions has the state version from which all members can decode a write of a client. Other verbs need none.
+// writeVersions has the state version from which all members can decode a write of a client, if
+// that is above OldestVersion.
 var writeVersions = map[op.Verb]uint32{}
 
 // Verbs returns the value of VerbsHeader for a member of this release.

@@ -21,12 +21,14 @@ func TestLackingIn(t *testing.T) {
 	}
 }
 
-// At state version 7, a member may be unable to decode a match.
-func TestMatchNeedsVersion8(t *testing.T) {
-	create := &op.Create{Path: "/a", Replace: true, Match: true}
+func TestCheckWriteFindsNewVerb(t *testing.T) {
+	writeVersions[op.VerbCreate] = OldestVersion + 1 // stands for a verb of the next version
+	defer delete(writeVersions, op.VerbCreate)
+
+	create := &op.Create{Path: "/a"}
 	for _, o := range []op.Op{create, &op.Txn{If: []op.Op{create}}, &op.Txn{Then: []op.Op{create}}, &op.Txn{Else: []op.Op{create}}} {
-		if at7, at8 := CheckWrite(o, 7), CheckWrite(o, 8); at7 == nil || at8 != nil {
-			t.Errorf("CheckWrite(%+v) returns %v at version 7 and %v at version 8; want only the first to fail", o, at7, at8)
+		if before, after := CheckWrite(o, OldestVersion), CheckWrite(o, OldestVersion+1); before == nil || after != nil {
+			t.Errorf("CheckWrite(%+v) returns %v before the verb's version and %v in it; want only the first to fail", o, before, after)
 		}
 	}
 }
