@@ -9,8 +9,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// In state version 1, members of the first release and of this one run together. The checkpoint and the digest of such
-// a state must therefore never change.
+// A stored checkpoint of state version 1 ends with its digest, so neither may ever change.
 func TestLevel1IsFrozen(t *testing.T) {
 	m := initial()
 	who := []op.Identity{{Scheme: "ip", ID: "10.0.0.1"}}

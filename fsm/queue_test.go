@@ -81,7 +81,7 @@ func TestQueueIndex(t *testing.T) {
 	}
 }
 
-// TestRankOfItemsInTxn: in a transaction, the response is the same in all state versions.
+// TestRankOfItemsInTxn: in a transaction, which is logged, the response must not change.
 func TestRankOfItemsInTxn(t *testing.T) {
 	x := &op.Txn{Then: []op.Op{&op.Create{Path: "/queues/a/items/99-0", Parents: true}, &op.Rank{Path: "/queues/a/items"}}}
 	res := New().Apply(&op.Batch{Requests: []*op.Request{{Op: x}}}).Results[0]
