@@ -1,6 +1,7 @@
 package spec_test
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -59,4 +60,13 @@ func TestNodesByStructures(t *testing.T) {
 		}
 	}
 	ask(t, c, spec.Livez, spec.None{})
+}
+
+// TestMayStopFromAnotherModule: a program that can't import package health can send the request.
+func TestMayStopFromAnotherModule(t *testing.T) {
+	c := coordtest.Start(t, 1).Client(t)
+	_, _, err := coord.Ask(t.Context(), c, spec.MayStop, &spec.StopRequest{PreStop: true})
+	if !errors.Is(err, coord.ErrDenied) {
+		t.Errorf("Ask: %v; want denied, because the route is only for administrators", err)
+	}
 }

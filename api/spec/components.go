@@ -136,8 +136,8 @@ func exportedFields() object {
 	}}
 }
 
-// documentSchema describes the OpenAPI document itself. Go clients that were generated from earlier
-// releases have a map for it, which x-go-type keeps.
+// documentSchema describes the OpenAPI document itself. x-go-type makes it a map in generated Go
+// clients, which would otherwise get a structure.
 var documentSchema = object{
 	"type": "object", "required": []any{"openapi"}, "properties": object{"openapi": text},
 	"additionalProperties": true, "x-go-type": "map[string]any",

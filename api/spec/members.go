@@ -29,7 +29,7 @@ var (
 		Detail:  "This fails with `precondition_failed` if the member is down, behind, or a learner.",
 		Answer:  "The members, after the transfer.",
 	})
-	MayStop = newRoute[health.StopRequest, health.StopVerdict](Info{
+	MayStop = newRoute[StopRequest, health.StopVerdict](Info{
 		Method: "POST", Path: "/v1/cluster/may-stop", ID: "mayStop", Needs: Administrator, Headers: Headers{Repeatable: true},
 		Summary: "Ask whether this member may stop",
 		Detail: "Permission to stop means that a majority remains unless the response has `outage`, that the member can start again, and that its " +
@@ -38,6 +38,9 @@ var (
 		Answer: "The verdict.",
 	})
 )
+
+// StopRequest has the parameters of MayStop. Other modules can name the type only by this alias.
+type StopRequest = health.StopRequest
 
 // MemberName names a member.
 type MemberName struct {

@@ -67,7 +67,7 @@ func addOperations(schemas object) {
 	var refs []any
 	for _, o := range Operations() {
 		t := reflect.TypeOf(o).Elem()
-		s, name := requestSchema(Fields(t), schemas), cmp.Or(older[t.Name()], strings.TrimSuffix(t.Name(), "Op"))
+		s, name := requestSchema(Fields(t), schemas), cmp.Or(schemaNames[t.Name()], strings.TrimSuffix(t.Name(), "Op"))
 		s["properties"].(object)["op"] = object{"const": Verb(o)}
 		if _, ok := o.(*CheckOp); ok { // among the checks, op is optional
 			schemas["Check"] = maps.Clone(s)
@@ -360,9 +360,9 @@ var shared = map[reflect.Type]string{
 	reflect.TypeFor[op.NodeKind](): "NodeKind", reflect.TypeFor[Operation](): "Op",
 }
 
-// older are the names of schemas that differ from those of their types. Clients generated from the document have types with
-// these names.
-var older = map[string]string{
+// schemaNames has the names of schemas that differ from those of their types. Clients generated
+// from the document have types with these names.
+var schemaNames = map[string]string{
 	"Participant": "Contender", "PastHolder": "Tenure", "Events": "Poll",
 	"CheckOp": "NamedCheck", "ChildrenOp": "ListChildren", "SubtreeOp": "ListSubtree",
 }
@@ -401,7 +401,7 @@ func schemaOf(t reflect.Type, schemas object) object {
 		}
 		return object{"type": "object", "additionalProperties": schemaOf(t.Elem(), schemas)}
 	case reflect.Struct:
-		name := cmp.Or(older[t.Name()], TypeName(t))
+		name := cmp.Or(schemaNames[t.Name()], TypeName(t))
 		if schemas[name] == nil {
 			schemas[name] = structSchema(t, schemas)
 		}
