@@ -2447,7 +2447,6 @@ __name(liveConfig, "liveConfig");
 var import_node_crypto2 = require("node:crypto");
 var LEASE_MS = 6e4;
 var LEASE_KEYS = 1e4;
-var LEASE_VERSION = 8;
 var DATA_ROUTE = /^\/v1\/(nodes|txn|counters|config|queues\/[^/?]+\/(items|failed))\b/;
 var openLeases = /* @__PURE__ */ new Set();
 function closeOpenLeases() {
@@ -2517,11 +2516,7 @@ var Writer = class {
     const { root, settings } = this.transport;
     const lease = new Lease(this.transport, root);
     try {
-      const status = { method: "GET", target: "/v1/cluster" };
-      const known = Boolean(this.#lease);
-      if (known || (await this.transport.call(root, status, end)).state_level >= LEASE_VERSION) {
-        await lease.open(LEASE_MS + 6 * settings.timeout, end, { optional: true });
-      }
+      await lease.open(LEASE_MS + 6 * settings.timeout, end, { optional: true });
     } catch (error) {
       const forbidden = ["denied", "unauthenticated", "quota_exceeded"].includes(ours(error).code);
       if (!(forbidden || atLimit(error))) throw error;

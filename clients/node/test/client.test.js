@@ -37,7 +37,7 @@ test("wrong settings and arguments are refused before any request", async () => 
 });
 
 test("a write is retried at the next member with its key, and never without one", async () => {
-  const { client, sent, times } = fake((route) => (route.startsWith("GET") ? null : SILENCE));
+  const { client, sent, times } = fake((route) => (route.includes("leases") ? null : SILENCE));
   await rejects(client.set("/a", ""), { name: "OutcomeUnknownError" });
   const [first, second] = sent.filter(({ method }) => method === "PUT");
   deepEqual([first.host, second.host], ["one", "two"]);
@@ -46,6 +46,7 @@ test("a write is retried at the next member with its key, and never without one"
 
   await rejects(client.request("POST", "/other"), { name: "OutcomeUnknownError" });
   equal(times("POST /other").length, 1);
+  await client.close();
 });
 
 test("no room for a key leaves an earlier attempt in doubt", async () => {
@@ -55,6 +56,7 @@ test("no room for a key leaves an earlier attempt in doubt", async () => {
   for (const code of ["window_full", "outcome_unknown"]) {
     await rejects(client.set("/a", ""), { code });
   }
+  await client.close();
 });
 
 for (const [name, responses, call] of [

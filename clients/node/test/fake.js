@@ -59,7 +59,7 @@ export function fake(respond = () => {}, options = {}, cluster = () => "c-1") {
       throw unreachable("no response in time", true);
     }
 
-    const headers = { "content-type": "application/json", "coord-max-state-version": "9" };
+    const headers = { "content-type": "application/json", "coord-max-state-version": "12" };
     const statusCode = body.status ?? (body.code ? 409 : 200);
     return [{ headers, statusCode }, Buffer.from(JSON.stringify(body))];
   };

@@ -16,7 +16,7 @@ for (const [name, refusal, lease] of [
   ["waits for its lease at the rate", RATE, "s-1"],
 ]) {
   test(`a write ${name}`, async () => {
-    const responses = [{ state_level: 9 }, refusal];
+    const responses = [refusal];
     const { client, sent } = fake(() => responses.shift());
     await client.set("/a", "");
     equal(sent.at(-1).headers["coord-session"], lease);
@@ -32,10 +32,11 @@ test("a refusal wins over a failed connect of its round", async () => {
     ["outcome_unknown", () => (time ? RATE : SILENCE)],
   ]) {
     const { client } = fake((route, { host }) => {
-      if (route.startsWith("GET")) return null;
+      if (route.includes("leases")) return null;
       return host === "one" ? respond() : down();
     });
     await rejects(client.set("/a", ""), { code });
+    await client.close();
   }
 });
 

@@ -51,7 +51,6 @@ for (const [name, call] of Object.entries(calls)) {
 test("an aborted write that was sent has an unknown outcome, and spares later writes", async () => {
   let silent = true;
   const { client, times } = fake((route) => {
-    if (route === "GET /v1/cluster") return { state_level: 9 };
     return silent && /nodes|other/.test(route) ? SILENCE : null;
   });
   const unknown = { name: "OutcomeUnknownError", cause: reason };
@@ -68,12 +67,11 @@ test("an aborted write that was sent has an unknown outcome, and spares later wr
 test("an aborted write succeeds if its response comes soon", async () => {
   const { client } = fake((route) => (route === WRITE ? sleep(300) : null));
   equal((await client.set("/a", "", { signal: abortAfter(100) })).path, "/a");
+  await client.close();
 });
 
 test("an abort doesn't take the lease of the keys from another write", async () => {
-  const { client, times } = fake((route) => {
-    return route === "GET /v1/cluster" ? sleep(1500).then(() => ({ state_level: 9 })) : null;
-  });
+  const { client, times } = fake((route) => (route === "POST /v1/leases" ? sleep(1500) : null));
   const aborted = client.set("/b", "", { signal: abortAfter(100) });
   await Promise.all([rejects(aborted, reason), client.set("/a", "")]);
   deepEqual(times("PUT /v1/nodes/b"), []);
@@ -89,6 +87,7 @@ test("an aborted call doesn't wait for its turn", async () => {
   await Promise.all(others);
   await client.get("/other");
   deepEqual(times(WRITE), []);
+  await client.close();
 });
 
 test("a fenced write with a signal of its own also ends with that of its lock", async () => {
@@ -97,6 +96,7 @@ test("a fenced write with a signal of its own also ends with that of its lock", 
   const write = (fence) => client.set("/a", "", { fence, signal: new AbortController().signal });
   await rejects(client.lock("a", write, { signal: abortAfter(1000) }), reason);
   ok(times(WRITE).at(-1) <= 1000);
+  await client.close();
 });
 
 test("the signal ends a registration and a configuration", async () => {

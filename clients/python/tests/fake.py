@@ -61,4 +61,4 @@ class FakeCluster(unittest.TestCase):
         item = {"id": "1", "attempts": 1, "ack": "/item/ack?token=1"}
         stat = {"etag": "1.0", "mzxid": "7", "ephemeral_owner": self.claim_owner}
         config = {"values": {"a": "1"}, "version": 1, "next": "1"}
-        return {"state_level": 9, "data": "", "stat": stat, **grant, **item, **config}
+        return {"data": "", "stat": stat, **grant, **item, **config}

@@ -200,13 +200,13 @@ class AsyncioTest(FakeCluster, unittest.IsolatedAsyncioTestCase):
             await asyncio.wait([writing])
 
         loop = asyncio.get_running_loop()
-        self.failures = {"/v1/cluster": cancel_in_thread()}
+        self.failures = {"/v1/leases": cancel_in_thread()}
         self.aio._pool = PerProcess(lambda _: futures.ThreadPoolExecutor(1))
         writing = asyncio.create_task(self.aio.set("/a", ""))
         await asyncio.wait([writing])
         await self.aio.set("/b", "")
         targets = [request.target for _, request in self.sent]
-        self.assertEqual(targets, ["/v1/cluster", "/v1/leases", "/v1/nodes/b"])
+        self.assertEqual(targets, ["/v1/leases", "/v1/nodes/b"])
 
     async def test_cancelled_registration_ends_in_the_background(self):
         async def serve():
