@@ -4,9 +4,6 @@ func init() { bugs = append(bugs, handOutBugs...) }
 
 // handOutBugs are bugs in the receipts that the state machine decides, and in their pipeline.
 var handOutBugs = []bug{
-	{"receive-before-upgrade", "a client sends op.Receive to a cluster whose older members can't decode it", []edit{
-		{"fsm/queue.go", `HandsOut: s.stateVersion >= stateversion.Receive`, `HandsOut: true`},
-	}, "internal/recipe/queue"},
 	{"receive-miscounts", "a receipt reports one attempt too few", []edit{
 		{"fsm/queue.go", `int64(n.version) + 2`, `int64(n.version) + 1`},
 	}, "internal/recipe/queue"},

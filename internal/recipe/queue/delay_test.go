@@ -32,9 +32,8 @@ func expectDelay(t *testing.T, w *recipetest.World, q *queue.Queue, d time.Durat
 }
 
 // TestDelays: a delay grows with failures and lost consumers alike, and the old claim is worth nothing during it.
-func TestDelays(t *testing.T) { bothWays(t, testDelays) }
-
-func testDelays(t *testing.T, w *recipetest.World) {
+func TestDelays(t *testing.T) {
+	w := recipetest.New(1)
 	ctx := context.Background()
 	q := open(t, w.Open())
 	if err := q.Configure(ctx, queue.Limits{Items: 1, Bytes: 10, Attempts: 100, RetryDelay: 2 * time.Minute}); err != nil {
@@ -64,9 +63,8 @@ func testDelays(t *testing.T, w *recipetest.World) {
 }
 
 // TestNoDelay: a delayed item holds up no other, and a queue can turn the retry delay off.
-func TestNoDelay(t *testing.T) { bothWays(t, testNoDelay) }
-
-func testNoDelay(t *testing.T, w *recipetest.World) {
+func TestNoDelay(t *testing.T) {
+	w := recipetest.New(1)
 	ctx := context.Background()
 	q := open(t, w.Open())
 	if err := q.Configure(ctx, queue.Limits{Items: 2, Bytes: 10, RetryDelay: queue.NoRetryDelay}); err != nil {
@@ -86,8 +84,13 @@ func testNoDelay(t *testing.T, w *recipetest.World) {
 		t.Errorf("%+v", d)
 	}
 
-	old := first220{w.Open()} // takes an item early
-	if err := errors.Join(old.claim(later), old.ack(later)); err != nil {
+	// A stored delay may have outlived its item.
+	early := w.Open()
+	uncountedClaim(early, later)
+	if _, err := early.Do(ctx, &op.Txn{Then: []op.Op{
+		&op.Delete{Path: "/queues/jobs/claims/" + later, If: op.Always},
+		&op.Delete{Path: "/queues/jobs/items/" + later, If: op.Always},
+	}}); err != nil {
 		t.Fatal(err)
 	}
 	if x, err := q.Info(ctx, op.ReadOptions{Level: op.Linearizable}); err != nil || x.Len != 1 || x.Claimed != 1 || x.Delayed != 0 {

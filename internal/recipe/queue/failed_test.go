@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/internal/recipe/recipetest"
 	"github.com/coord-kv/coord/op"
@@ -49,7 +50,8 @@ func TestFailedItems(t *testing.T) {
 			return nil
 		},
 	} {
-		runBothWays(t, name, func(t *testing.T, w *recipetest.World) {
+		t.Run(name, func(t *testing.T) {
+			w := recipetest.New(1)
 			ctx := context.Background()
 			q := open(t, w.Open())
 			if err := q.Configure(ctx, queue.Limits{Items: 1, Bytes: 10, Attempts: 3}); err != nil {
@@ -133,45 +135,34 @@ func TestFailedPages(t *testing.T) {
 	}
 }
 
-// first220 claims and acknowledges like a consumer of the first release, which doesn't count attempts.
-type first220 struct{ c *recipetest.Conn }
-
-func (o first220) claim(id string) error {
-	_, err := o.c.Do(context.Background(), &op.Txn{Then: []op.Op{
-		&op.Get{Path: "/queues/jobs/items/" + id}, &op.Create{Path: "/queues/jobs/claims/" + id, Kind: op.Ephemeral},
-	}})
-	return err
+// uncountedClaim stores a claim in the format of release 0.1: it has no TTL and no count of
+// attempts, and ignores a delay.
+func uncountedClaim(c recipe.Conn, id string) op.Zxid {
+	claim := &op.Create{Path: "/queues/jobs/claims/" + id, Kind: op.Ephemeral}
+	return must(c.Do(context.Background(), claim)).Zxid
 }
 
-func (o first220) ack(id string) error {
-	_, err := o.c.Do(context.Background(), &op.Txn{Then: []op.Op{
-		&op.Delete{Path: "/queues/jobs/claims/" + id, If: op.Always}, &op.Delete{Path: "/queues/jobs/items/" + id, If: op.Always},
-	}})
-	return err
-}
-
-// TestFirstRelease checks that consumers of the first release can use the same queue.
-func TestFirstRelease(t *testing.T) { bothWays(t, testFirstRelease) }
-
-func testFirstRelease(t *testing.T, w *recipetest.World) {
-	ctx := context.Background()
-	q, old := open(t, w.Open()), first220{w.Open()}
+// TestStoredUncountedClaims: such a claim keeps its item until it is acknowledged or lost.
+func TestStoredUncountedClaims(t *testing.T) {
+	w, ctx := recipetest.New(1), t.Context()
+	q, holder := open(t, w.Open()), w.Open()
 	a, b := push(t, q, "a"), push(t, q, "b")
 	d := receive(t, q)
-	if err := old.claim(a); !errors.Is(err, &op.Error{Code: op.NodeExists}) {
-		t.Errorf("the old one takes what is claimed: %v", err)
-	}
 	if err := q.Return(ctx, d.ID, d.Claim); err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(old.claim(a), old.claim(b)); err != nil {
-		t.Fatal(err)
-	}
+
+	uncountedClaim(holder, a)
+	claim := uncountedClaim(holder, b)
 	if _, err := q.TryReceive(ctx); !errors.Is(err, queue.ErrEmpty) {
-		t.Errorf("the new one takes what is claimed: %v", err)
+		t.Errorf("TryReceive while all items are claimed: %v; want ErrEmpty", err)
 	}
-	if err := errors.Join(old.ack(a), old.ack(b)); err != nil {
-		t.Error(err)
+	if err := q.Over(holder).Ack(ctx, b, claim); err != nil {
+		t.Errorf("Ack of the second item: %v", err)
+	}
+	w.Expire(holder)
+	if d := receive(t, q); d.ID != a {
+		t.Errorf("after the holder's end, %s is received; want %s", d.ID, a)
 	}
 }
 
@@ -186,7 +177,8 @@ func TestStrayNodes(t *testing.T) {
 		{Path: "/queues/jobs/claims", Kind: op.Ephemeral}, {Path: "/queues/jobs/attempts", Kind: op.Ephemeral},
 		{Path: "/queues/jobs/failed", Kind: op.Ephemeral}, {Path: "/waiting", Kind: op.Ephemeral},
 	} {
-		runBothWays(t, fmt.Sprint(stray.Kind, stray.Path), func(t *testing.T, w *recipetest.World) {
+		t.Run(fmt.Sprint(stray.Kind, stray.Path), func(t *testing.T) {
+			w := recipetest.New(1)
 			ctx := context.Background()
 			c := w.Open()
 			stray.Parents, stray.Data = true, []byte("mine")
@@ -240,9 +232,8 @@ func check(t *testing.T, what string, err error) {
 }
 
 // TestManyConsumers checks that only one of many waiting consumers looks for a new item.
-func TestManyConsumers(t *testing.T) { bothWays(t, testManyConsumers) }
-
-func testManyConsumers(t *testing.T, w *recipetest.World) {
+func TestManyConsumers(t *testing.T) {
+	w := recipetest.New(1)
 	ctx := context.Background()
 	got := 0
 	for range 200 {
@@ -269,49 +260,47 @@ func testManyConsumers(t *testing.T, w *recipetest.World) {
 
 // TestTooLargeToSetAside: an item from before a lower limit doesn't block those behind it.
 func TestTooLargeToSetAside(t *testing.T) {
-	bothWays(t, func(t *testing.T, w *recipetest.World) {
-		q := open(t, w.Open())
-		err := q.Configure(t.Context(), queue.Limits{Items: 10, Bytes: 1 << 20, Attempts: 1})
-		large := push(t, q, strings.Repeat("x", 5000))
-		next := push(t, q, "next")
-		_, limitErr := w.Guest().Do(t.Context(), &op.SetLimits{Limits: op.Limits{DataBytes: 4096}})
-		d := receive(t, q)
-		if err := errors.Join(err, limitErr, q.Fail(t.Context(), d.ID, d.Claim, "bad")); err != nil {
-			t.Fatal(err)
-		}
-		if d := receive(t, q); d.ID != next {
-			t.Errorf("during the delay of the large item, %s is received; want %s", d.ID, next)
-		}
-		w.Pass(time.Minute)
-		if d := receive(t, q); d.ID != large {
-			t.Errorf("after the delay, %s is received; want %s", d.ID, large)
-		}
-	})
+	w := recipetest.New(1)
+	q := open(t, w.Open())
+	err := q.Configure(t.Context(), queue.Limits{Items: 10, Bytes: 1 << 20, Attempts: 1})
+	large := push(t, q, strings.Repeat("x", 5000))
+	next := push(t, q, "next")
+	_, limitErr := w.Guest().Do(t.Context(), &op.SetLimits{Limits: op.Limits{DataBytes: 4096}})
+	d := receive(t, q)
+	if err := errors.Join(err, limitErr, q.Fail(t.Context(), d.ID, d.Claim, "bad")); err != nil {
+		t.Fatal(err)
+	}
+	if d := receive(t, q); d.ID != next {
+		t.Errorf("during the delay of the large item, %s is received; want %s", d.ID, next)
+	}
+	w.Pass(time.Minute)
+	if d := receive(t, q); d.ID != large {
+		t.Errorf("after the delay, %s is received; want %s", d.ID, large)
+	}
 }
 
 // TestLineDeleted: consumers whose places an operator has deleted go on waiting.
 func TestLineDeleted(t *testing.T) {
-	bothWays(t, func(t *testing.T, w *recipetest.World) {
-		received := 0
-		for range 2 {
-			q := open(t, w.Open())
-			w.Go(func() {
-				if _, err := q.Receive(t.Context()); err != nil {
-					t.Errorf("Receive: %v", err)
-				}
-				received++
-			})
-		}
+	w := recipetest.New(1)
+	received := 0
+	for range 2 {
+		q := open(t, w.Open())
+		w.Go(func() {
+			if _, err := q.Receive(t.Context()); err != nil {
+				t.Errorf("Receive: %v", err)
+			}
+			received++
+		})
+	}
+	w.Run()
+	if _, err := w.Guest().Do(t.Context(), &op.Delete{Path: "/waiting", If: op.Always, Recursive: true}); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		push(t, open(t, w.Guest()), "job")
 		w.Run()
-		if _, err := w.Guest().Do(t.Context(), &op.Delete{Path: "/waiting", If: op.Always, Recursive: true}); err != nil {
-			t.Fatal(err)
-		}
-		for range 2 {
-			push(t, open(t, w.Guest()), "job")
-			w.Run()
-		}
-		if received != 2 {
-			t.Errorf("%d of 2 consumers have received an item", received)
-		}
-	})
+	}
+	if received != 2 {
+		t.Errorf("%d of 2 consumers have received an item", received)
+	}
 }

@@ -8,28 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/internal/recipe/recipetest"
 	"github.com/coord-kv/coord/op"
 )
-
-// upgrade raises the state version, so that the state machine hands out items.
-func upgrade(w *recipetest.World) *recipetest.World {
-	must(w.Guest().Do(context.Background(), &op.SetLevel{Level: stateversion.Receive}))
-	return w
-}
-
-// bothWays runs a test with consumers that race for items, and with a state machine that hands them out.
-func bothWays(t *testing.T, test func(*testing.T, *recipetest.World)) {
-	t.Run("race", func(t *testing.T) { test(t, recipetest.New(1)) })
-	t.Run("hand-out", func(t *testing.T) { test(t, upgrade(recipetest.New(1))) })
-}
-
-func runBothWays(t *testing.T, name string, test func(*testing.T, *recipetest.World)) {
-	t.Run(name, func(t *testing.T) { bothWays(t, test) })
-}
 
 // counting is a connection that counts its requests.
 type counting struct {
@@ -51,7 +34,7 @@ func (c *counting) Do(ctx context.Context, o op.Op) (*op.Result, error) {
 // consumer at most one write, however often it asks.
 func TestReceiptsDontConflict(t *testing.T) {
 	const consumers, items = 16, 160
-	w, ctx := upgrade(recipetest.New(1)), context.Background()
+	w, ctx := recipetest.New(1), context.Background()
 	producer := open(t, w.Open())
 	for range items {
 		push(t, producer, "")
@@ -90,7 +73,7 @@ func TestReceiptsDontConflict(t *testing.T) {
 
 // TestChangedLimits: a consumer that is working on a backlog follows new limits, also those of a new queue with the same name.
 func TestChangedLimits(t *testing.T) {
-	w, ctx := upgrade(recipetest.New(1)), context.Background()
+	w, ctx := recipetest.New(1), context.Background()
 	admin, c := open(t, w.Open()), w.Open()
 	q := open(t, c)
 	for i, delay := range []time.Duration{time.Minute, time.Hour, 2 * time.Hour} {
@@ -118,18 +101,17 @@ func TestChangedLimits(t *testing.T) {
 
 // TestItemSizes: an item arrives whole, also if the result of its claim has no room for it.
 func TestItemSizes(t *testing.T) {
-	bothWays(t, func(t *testing.T, w *recipetest.World) {
-		ctx := context.Background()
-		must(w.Guest().Do(ctx, &op.SetLimits{Limits: withRequestBytes(w.View().Limits(), 4096)}))
-		q := open(t, w.Open())
-		for _, size := range []int{0, 1024, 1025, 5000} {
-			data := bytes.Repeat([]byte("x"), size)
-			must(q.Push(ctx, data, 0))
-			if d, err := q.TryReceive(ctx); err != nil || !bytes.Equal(d.Data, data) || d.Pushed == 0 {
-				t.Errorf("TryReceive of an item of %d bytes = %.200s, %v; want the item", size, fmt.Sprintf("%+v", d), err)
-			}
+	w := recipetest.New(1)
+	ctx := context.Background()
+	must(w.Guest().Do(ctx, &op.SetLimits{Limits: withRequestBytes(w.View().Limits(), 4096)}))
+	q := open(t, w.Open())
+	for _, size := range []int{0, 1024, 1025, 5000} {
+		data := bytes.Repeat([]byte("x"), size)
+		must(q.Push(ctx, data, 0))
+		if d, err := q.TryReceive(ctx); err != nil || !bytes.Equal(d.Data, data) || d.Pushed == 0 {
+			t.Errorf("TryReceive of an item of %d bytes = %.200s, %v; want the item", size, fmt.Sprintf("%+v", d), err)
 		}
-	})
+	}
 }
 
 // withRequestBytes limits what a transaction without a sequence number may read.

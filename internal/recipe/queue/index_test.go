@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/internal/recipe/recipetest"
 	"github.com/coord-kv/coord/op"
@@ -53,6 +52,7 @@ func TestReceiptCost(t *testing.T) {
 	cost := func(delayed int) int {
 		w := recipetest.New(1)
 		q := withDelayed(t, w, delayed)
+		passItem(t, q) // the first receipt also reads the limits
 		before := w.Read
 		passItem(t, q)
 		if _, err := q.TryReceive(context.Background()); !errors.Is(err, queue.ErrEmpty) {
@@ -121,9 +121,8 @@ func TestCancel(t *testing.T) {
 }
 
 // TestRelease: a released receipt doesn't count, at any number of attempts, and not even the last one sets the item aside.
-func TestRelease(t *testing.T) { bothWays(t, testRelease) }
-
-func testRelease(t *testing.T, w *recipetest.World) {
+func TestRelease(t *testing.T) {
+	w := recipetest.New(1)
 	ctx := context.Background()
 	q := open(t, w.Open())
 	const attempts = 210
@@ -142,36 +141,5 @@ func testRelease(t *testing.T, w *recipetest.World) {
 		if err := q.Return(ctx, d.ID, d.Claim); err != nil {
 			t.Fatal(err)
 		}
-	}
-}
-
-// outrun is a connection that lets another consumer go first before each write.
-type outrun struct {
-	recipe.Conn
-	faster func()
-}
-
-func (c outrun) Do(ctx context.Context, o op.Op) (*op.Result, error) {
-	c.faster()
-	return c.Conn.Do(ctx, o)
-}
-
-// TestSlowConsumer: losing many races for the first item is no error.
-func TestSlowConsumer(t *testing.T) {
-	w, ctx := recipetest.New(1), context.Background()
-	q := open(t, w.Open())
-	left := 1100
-	last := ""
-	for range left {
-		last = must(q.Push(ctx, nil, 0))
-	}
-	slow := q.Over(outrun{w.Open(), func() {
-		if left > 1 {
-			left--
-			must(q.TryReceive(ctx))
-		}
-	}})
-	if d, err := slow.Receive(ctx); err != nil || d.ID != last {
-		t.Errorf("received %+v, not %s: %v", d, last, err)
 	}
 }

@@ -8,7 +8,8 @@
 //	/queues/NAME/failed/PP-N        a failed item; the node below it has the number of receipts
 //	/history/queues/NAME/restored   the deleted items that an undo has pushed again; see ledger.go
 //
-// receive.go has the steps of a receipt, and consume.go the loop of a worker. The state machine chooses the item (handout.go).
+// receive.go has the steps of a receipt, and consume.go the loop of a worker. The state machine
+// chooses the item (handout.go).
 //
 // Guarantees: while an item is claimed, no other consumer receives it. The claim ends with the consumer's session, or
 // when the consumer returns the item or reports a failure. The item then has its old position again; after a lost

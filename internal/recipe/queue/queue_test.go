@@ -31,9 +31,8 @@ func open(t *testing.T, c *recipetest.Conn) *queue.Queue {
 
 // TestOrder checks that items are received by priority, then by the order of arrival, and that a returned item has its
 // old position.
-func TestOrder(t *testing.T) { bothWays(t, testOrder) }
-
-func testOrder(t *testing.T, w *recipetest.World) {
+func TestOrder(t *testing.T) {
+	w := recipetest.New(1)
 	ctx := context.Background()
 	q := open(t, w.Open())
 	for i, priority := range []int{0, 5, 0, 99, 5} {
@@ -66,9 +65,8 @@ func testOrder(t *testing.T, w *recipetest.World) {
 }
 
 // TestBounds checks the limits, and that an acknowledged item frees space.
-func TestBounds(t *testing.T) { bothWays(t, testBounds) }
-
-func testBounds(t *testing.T, w *recipetest.World) {
+func TestBounds(t *testing.T) {
+	w := recipetest.New(1)
 	ctx := context.Background()
 	q := open(t, w.Open())
 	if err := q.Configure(ctx, queue.Limits{Items: 2, Bytes: 10}); err != nil {
@@ -105,9 +103,8 @@ func testBounds(t *testing.T, w *recipetest.World) {
 
 // TestLostClaim checks that a consumer can't acknowledge an item with an old claim, even if it has received the item
 // again.
-func TestLostClaim(t *testing.T) { bothWays(t, testLostClaim) }
-
-func testLostClaim(t *testing.T, w *recipetest.World) {
+func TestLostClaim(t *testing.T) {
+	w := recipetest.New(1)
 	ctx := context.Background()
 	q := open(t, w.Open())
 	if _, err := q.Push(ctx, nil, 0); err != nil {
@@ -157,14 +154,6 @@ type run struct {
 func playSeed(seed uint64) error {
 	ctx := context.Background()
 	r := &run{w: recipetest.New(seed), acked: map[string]int{}, holder: map[string]*recipetest.Conn{}}
-	r.w.Go(func() { // most seeds upgrade the cluster, some while it is in use
-		for range r.w.Rand.IntN(3) * 15 {
-			r.w.Pause()
-		}
-		if !r.w.Chance(4) {
-			upgrade(r.w)
-		}
-	})
 	var ids []string
 	producer, err := queue.New(r.w.Guest(), "jobs")
 	if err != nil {

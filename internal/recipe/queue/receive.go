@@ -34,7 +34,7 @@ type Delivery struct {
 
 	most    int64   // Limits.Attempts
 	created op.Zxid // of the item's node
-	left    int     // items that were still available; 0 after a race
+	left    int     // items that were still available
 }
 
 // ErrEmpty is the error of TryReceive if there is no item to receive.
@@ -220,8 +220,8 @@ func (r *receipt) commit(ctx context.Context, ops ...op.Op) (*op.Result, error) 
 	return res, err
 }
 
-// got completes the delivery that a protocol has claimed. node is the item's node, or nil if the result had no room for its data. If
-// that can't be read, the item goes back to the queue.
+// got completes the delivery of a claimed item. node is the item's node, or nil if the result had
+// no room for its data. If that can't be read, the item goes back to the queue.
 func (r *receipt) got(ctx context.Context, d *Delivery, node *op.Result) (_ outcome, err error) {
 	if node == nil {
 		ctx = context.WithoutCancel(ctx)
