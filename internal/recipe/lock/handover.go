@@ -35,9 +35,10 @@ import (
 // A leader that campaigns again hasn't necessarily stopped: the request may be from another thread,
 // a late copy, or the repetition after a reconnect. So that doesn't count as a resignation.
 //
-// Candidates of releases up to 0.6 neither resign when asked nor delete a leader's node. If the
-// leader or the successor is one of them, the transfer is forced: it deletes that node at once. So
-// is the transfer of an operator who may not create the timer.
+// A node without a grace period promises neither to resign when asked nor to delete a leader's
+// node. It may be a stored node of a lease, or that of a LeaderLatch whose id is JSON with an
+// owner. If the leader or the successor has such a node, the transfer is forced: it deletes the
+// leader's node at once. So is the transfer of an operator who may not create the timer.
 
 // minGrace is the shortest grace period. `coord elect` asks for its session's TTL on top of the
 // time to stop and resign, because a paused leader notices the transfer late.
@@ -50,7 +51,7 @@ var ErrHandover = errors.New("the leadership is being transferred")
 type handover struct {
 	Token op.Zxid `json:"token,omitempty"` // the term that is to end; 0 if there was no leader
 	Next  string  `json:"next"`            // name of the successor's node
-	To    string  `json:"to,omitempty"`    // id of the successor; "" from release 0.7
+	To    string  `json:"to,omitempty"`    // id of the successor; a stored timer may lack it
 	By    string  `json:"by,omitempty"`
 }
 
@@ -259,8 +260,8 @@ func (e *Election) evict(ctx context.Context, p *queuePosition, leader Leader, a
 		return denied
 	}
 
-	// A candidate may lack the permission to delete, but it needs that to write the directory. From
-	// state version 7 on, such a write deletes the leader's node too.
+	// A candidate may lack the permission to delete, but it needs that to write the directory.
+	// Such a write deletes the leader's node too.
 	overwrite := []op.Op{
 		&op.Check{Path: node.Path, If: node.If},
 		&op.Set{Path: e.dir, If: op.Cond{Version: op.AnyVersion, Mzxid: leader.Token}},
@@ -297,14 +298,13 @@ func (e *Election) successor(ctx context.Context, p *queuePosition) (string, err
 	return h.To, nil
 }
 
-// waits reports whether the successor with this id is a candidate. One that has yielded doesn't
-// count: it is of release 0.7, doesn't know that it was named, and would yield again and again.
+// waits reports whether the successor with this id is a candidate.
 func (e *Election) waits(ctx context.Context, id string) (bool, error) {
 	i, err := inspect(ctx, e.conn, e.c.Name, e.dir)
 	if err != nil || i.foreign() != "" {
 		return false, err
 	}
-	return slices.ContainsFunc(i.Waiters, func(c Participant) bool { return c.Owner == id && c.arrived == 0 }), nil
+	return slices.ContainsFunc(i.Waiters, func(c Participant) bool { return c.Owner == id }), nil
 }
 
 // Transferred reports whether Resign has found that a transfer had asked for it.

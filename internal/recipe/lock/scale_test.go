@@ -13,7 +13,6 @@ import (
 	"github.com/coord-kv/coord/internal/recipe/once"
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/internal/recipe/recipetest"
-	"github.com/coord-kv/coord/op"
 )
 
 // BenchmarkParticipants measures one step of a recipe with different numbers of participants: the number of writes, of
@@ -137,7 +136,6 @@ var scales = []scale{
 		}
 	}},
 	{"item, all wait", func(b *testing.B, w *recipetest.World, n int) func(int) {
-		must(w.Guest().Do(ctx, &op.SetLevel{Level: fsm.MaxLevel}))
 		for range n {
 			q := must(queue.New(w.Open(), "x"))
 			w.Go(func() {
@@ -154,7 +152,6 @@ var scales = []scale{
 		return func(int) { must(q.Push(ctx, nil, 0)) }
 	}},
 	{"item, all work", func(b *testing.B, w *recipetest.World, n int) func(int) {
-		must(w.Guest().Do(ctx, &op.SetLevel{Level: fsm.MaxLevel}))
 		c := w.Open()
 		q := must(queue.New(w.Open(), "x"))
 		if err := q.Configure(ctx, queue.Limits{Items: 2 * int64(n), Bytes: 1 << 20}); err != nil {
@@ -171,7 +168,6 @@ var scales = []scale{
 		}
 	}},
 	{"item, all receive", func(_ *testing.B, w *recipetest.World, n int) func(int) {
-		must(w.Guest().Do(ctx, &op.SetLevel{Level: fsm.MaxLevel}))
 		producer := must(queue.New(w.Guest(), "x"))
 		if err := producer.Configure(ctx, queue.Limits{Items: int64(n), Bytes: 1}); err != nil {
 			panic(err)

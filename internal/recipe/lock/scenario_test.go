@@ -11,7 +11,6 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/scenariofile"
@@ -28,7 +27,6 @@ import (
 //	expire S, close S        ends the session, by expiry or by its owner; the client notices it
 //	foreign S PATH [plain]   creates a node of another client library: a sequence node, or one with this name
 //	zookeeper PATH           tries to create a sequence node in a new session of the ZooKeeper port
-//	upgrade                  raises the state version to the newest
 //	hold WHO                 waits for the loss of the lock or term
 //	held S NAME              asks whether the session holds the lock
 //	delete PATH
@@ -118,8 +116,6 @@ func (s *scenario) command(t *testing.T, d *datadriven.TestData) string {
 		id := s.apply(&op.Request{Op: &op.OpenSession{Secret: op.Hash{1}, ZooKeeper: true}}, 0).Session.ID
 		res := s.apply(&op.Request{Session: id, Op: &op.Create{Path: word(0), Kind: op.Ephemeral, Sequence: true}}, 0)
 		s.say("%v", res.Err)
-	case "upgrade":
-		s.apply(&op.Request{Op: &op.SetLevel{Level: stateversion.Newest}}, 0)
 	case "hold":
 		s.hold(word(0))
 	case "held":

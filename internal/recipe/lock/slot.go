@@ -14,8 +14,6 @@ import (
 // wake all of them. Therefore only the first waiter does. Each waiter has a marker in addition to its node. It deletes
 // the marker in the transaction of its grant, or when it leaves. The next waiter watches the marker, and is then the
 // first.
-//
-// Clients of the first release have no markers. A waiter behind such a client watches the holders itself.
 
 // markerOf returns the path of a waiter's marker. It doesn't end in a number, so no client mistakes it for a
 // participant.

@@ -5,22 +5,15 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/internal/recipe/recipetest"
 	"github.com/coord-kv/coord/op"
 )
 
-func upgraded() *recipetest.World {
-	w := recipetest.New(1)
-	must(w.Guest().Do(context.Background(), &op.SetLevel{Level: stateversion.Newest}))
-	return w
-}
-
 // TestTokenWithoutRule: every holder passes a fence that has only its token, and no waiter or former holder does.
 func TestTokenWithoutRule(t *testing.T) {
 	for name, s := range map[string]lock.Spec{"semaphore": {Name: "x", Mode: lock.Slot, Slots: 2}, "readers": {Name: "x", Mode: lock.Read}} {
-		w, ctx := upgraded(), context.Background()
+		w, ctx := recipetest.New(1), context.Background()
 		passes := func(token op.Zxid) bool {
 			_, err := w.Guest().Do(ctx, &op.Txn{Then: []op.Op{&op.Holder{Dir: "/locks/x", Token: token}}})
 			return !errors.Is(err, &op.Error{Code: op.StaleToken})
@@ -44,7 +37,7 @@ func TestTokenWithoutRule(t *testing.T) {
 
 // TestCloseIsRelease: the history tells a closed session from an expired one, for each kind of grant, and leaves other holders alone.
 func TestCloseIsRelease(t *testing.T) {
-	w, ctx := upgraded(), context.Background()
+	w, ctx := recipetest.New(1), context.Background()
 	pool := lock.Spec{Name: "pool", Mode: lock.Slot, Slots: 2}
 	must(must(lock.NewLock(w.Open(), pool)).Try(ctx))
 	for _, want := range []string{lock.Released, lock.Expired} {

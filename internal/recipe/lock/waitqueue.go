@@ -56,7 +56,7 @@ type participantData struct {
 	Scheme string `json:"scheme,omitempty"`
 
 	Arrived op.Zxid `json:"arrived,omitempty"` // see queuePosition
-	Grace   int64   `json:"grace,omitempty"`   // milliseconds that a leader gets to resign; 0 if its release can't be asked to
+	Grace   int64   `json:"grace,omitempty"`   // milliseconds that a leader gets to resign; 0 if it can't be asked to
 }
 
 // recreateFrom is the sequence number from which an empty wait queue is deleted and created again, so that numbers
