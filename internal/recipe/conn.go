@@ -47,8 +47,8 @@ func CleanupFailed(c Conn, err error) {
 	}
 }
 
-// DeleteOwn deletes ephemeral nodes of the session, and ignores those that are gone. That needs no rights. It is
-// for a waiter that may no longer send the transaction by which it leaves.
+// DeleteOwn deletes ephemeral nodes of the session, and ignores those that are gone. That needs
+// no rights. It is for a waiter that may no longer send the transaction by which it leaves.
 func DeleteOwn(c Conn, paths ...string) error {
 	for _, path := range paths {
 		_, err := c.Do(Finishing(c.Context()), &op.Delete{Path: path, If: op.Always})

@@ -36,7 +36,7 @@ var (
 //	rollback APP VERSION [KEY]...
 //	apps
 //	node PATH [data]         writes a node without a commit, or deletes it without data
-//	acl PATH                 removes the permission to administer the node
+//	acl PATH                 removes the permission to administer the node, as a ZooKeeper client
 //	quota PATH COUNT
 //	fill APP N SIZE [ctrl]   commits N times a value of this size, with control characters if ctrl is given
 //	watch APP                starts a watch with Filter
@@ -100,7 +100,8 @@ func (p *play) command(t *testing.T, d *datadriven.TestData) string {
 			{Perms: op.AllPerm &^ op.Admin, Scheme: "world", ID: "anyone"},
 			{Perms: op.AllPerm, Scheme: "digest", ID: "ann:tOQbEqjWrdzcxHExXzmrGkyXkUk="},
 		}
-		return do(&op.SetACL{Path: arg(0), ACL: only, Version: op.AnyVersion})
+		set := &op.SetACL{Path: arg(0), ACL: only, Version: op.AnyVersion}
+		return do(&op.Txn{Then: []op.Op{&op.AsZooKeeper{Path: arg(0), ACL: true}, set}})
 	case "quota":
 		return do(&op.SetQuota{Path: arg(0), Quota: op.Quota{HardCount: number(1)}})
 	case "fill":

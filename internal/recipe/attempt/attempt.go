@@ -169,8 +169,9 @@ const nowhere = "/.."
 // instead.
 func never() []op.Op { return []op.Op{&op.Check{Path: nowhere, If: op.Always}} }
 
-// isNever reports whether err is the failure of never, at any state version. It can't accept denied
-// for the root, because the root's ACL refuses a recipe's first write with the same error.
+// isNever reports whether err is the failure of never. A response that was stored below state
+// version 9 has node_exists for the root instead. isNever can't accept denied for the root,
+// because the root's ACL refuses a recipe's first write with the same error.
 func isNever(err error) bool {
 	e, ok := errors.AsType[*op.Error](err)
 	if !ok || e.Outcome != op.Decided {

@@ -21,15 +21,15 @@ import (
 //	/double-barriers/NAME/present/SESSION    the same as in members, but in a container, which is deleted with the last one
 //
 // The n-th member creates the node ready, for which the others wait. At the end, they wait for the deletion of present,
-// or until the last member has left. Each member therefore wakes up only once, and not for every other one. If a user
-// deletes present, the others check every
-// change.
+// or until the last member has left. Each member therefore wakes up only once, and not for every
+// other one. Without present, the others check every change.
 //
 // Neither event shows that somebody has deleted a single member, and a watch can't have two paths. So a member that waits for few others
 // checks every change too.
 //
 // The data of ready and of the nodes in members is n. A member with another n than those that wait is refused. If two such
-// members enter at the same moment, neither counts for the other, and the start of one's round refuses the other.
+// members enter at the same moment, neither counts for the other, and the start of one's round
+// refuses the other. A stored node without n matches any.
 //
 // A member whose session ends counts as having left. If that happens before the round begins, another member must take
 // its place. Later, the others don't wait for it. More than n members can enter before the round begins. A member that

@@ -70,7 +70,7 @@ func (x *Instance) reported(override *health) health {
 	switch {
 	case x.own.Status != "":
 		return x.own
-	case override != nil: // older clients leave out their own status if it is passing
+	case override != nil: // a stored registration may lack its own status if that is passing
 		return health{Status: Passing}
 	}
 	return x.health()
