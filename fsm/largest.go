@@ -8,7 +8,6 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/internal/protocol/rulekey"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -48,7 +47,6 @@ func (v *View) LargestIn(path string, byNodes bool, auth []op.Identity) room.Use
 	}
 
 	u, amount := largest(path, auth, measure)
-	u.RefusesWorkers = u.Kind == room.Items && s.stateVersion < stateversion.Reserves && op.Within(u.Path+queuenode.Claims, path)
 	u.MayNotKill = u.Kind == room.Ephemerals && !s.May(op.Root, auth, op.Admin)
 	u.Amount = phrase.Plural(int(amount), unit)
 	if u.Kind == room.Nodes {

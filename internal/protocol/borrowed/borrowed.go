@@ -1,8 +1,8 @@
-// Package borrowed names the second meanings that some requests, fields and error codes have. Released clients rely on them, so
-// they stay. Code that writes or reads such a meaning does it through this file, and elsewhere a field means what package op says.
+// Package borrowed names the second meanings that some requests, fields and error codes have.
+// Clients and members of release 0.11 rely on them too. Code that writes or reads such a meaning
+// does it through this file, and elsewhere a field means what package op says.
 //
-// Add nothing here. These meanings arose because a member closed the connection at an unknown verb. A new feature gets a verb of
-// its own; see package support.
+// Add nothing here. A new feature gets a verb of its own; see package support.
 package borrowed
 
 import (
@@ -22,7 +22,7 @@ func SetCovers(acl *op.Result, covers bool) { acl.More = covers }
 type Peek struct {
 	First     string // name of the first item; "" if there is none
 	Available int32
-	HandsOut  bool // the state version allows op.Receive
+	HandsOut  bool // without it, clients of release 0.11 don't send op.Receive
 }
 
 // PeekAt returns the read for the queue at this path.

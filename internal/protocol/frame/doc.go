@@ -44,14 +44,13 @@
 // In the handshake, a member names the verbs that it can decode, in the header Coord-Verbs. It responds to any other verb with a
 // reply whose error is unsupported, and keeps the connection.
 //
-// A write also gets unsupported until the cluster has the verb's state version, which is 5 for these:
+// A write of a new verb also gets unsupported until the cluster has the verb's state version.
+//
+// These verbs serve restores and queues:
 //
 //	42  raise_sequence  path string, next uint
 //	43  receive         the queue's path string, maximum attempts int, first retry delay ms, refuse a last attempt bool. Only in a
 //	                    transaction, whose zxid is the token of the receipt. op.Receive describes the result
-//
-// It is 8 for this one:
-//
 //	44  as_zookeeper    path string, kind bool, ACL bool. Only in a transaction; see op.AsZooKeeper
 //
 // # Frames from the server

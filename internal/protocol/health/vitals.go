@@ -91,6 +91,6 @@ type TokenExpiry struct {
 	Account   string  `json:"account"`
 	Name      string  `json:"name"`
 	Expires   op.Time `json:"expires"`
-	Added     op.Time `json:"added,omitzero" doc:"when the token was issued; absent if that was before state version 6"`
+	Added     op.Time `json:"added,omitzero" doc:"when the token was issued; absent if that isn't recorded"`
 	Successor bool    `json:"successor" doc:"the account has a token that is valid for longer"`
 }

@@ -38,8 +38,7 @@ type Use struct {
 	Path   string // needs no quotes in a shell
 	Amount string // such as "1.5 MiB" or "300 nodes"
 
-	RefusesWorkers bool // the limit is a quota, and the state version has no reserve for receipts yet
-	MayNotKill     bool // the limit is a quota, and the caller may not end the sessions of others
+	MayNotKill bool // the limit is a quota, and the caller may not end the sessions of others
 }
 
 // These are the next steps if sessions or stored responses take the room. StopPrograms replaces
@@ -72,9 +71,6 @@ func (u Use) String() string {
 		}
 	case Items:
 		what, step = "the backlog of the queue "+name, "start its workers, which can still receive items"
-		if u.RefusesWorkers {
-			step = "in this state version, the quota refuses its workers too; run coord upgrade or raise the quota, and then start them"
-		}
 	case DelayedItems:
 		what = "the delayed items of the queue " + name
 		step = "workers get them only when they are due; have the limit raised, or list them with coord queues show " + name +

@@ -27,8 +27,7 @@
 //  4. [File.Plan] adds the parents that the file leaves out, checks the cluster's limits, and
 //     compares the entries with the present subtree. [Plan.ComparePrefixes] adds the quotas of
 //     prefixes.
-//  5. [Plan.Fit] leaves out what the cluster's state version can't do, and [Plan.CheckRecipes]
-//     reports a plan that would bypass a recipe.
+//  5. [Plan.CheckRecipes] reports a plan that would bypass a recipe.
 //  6. [Plan.Steps] divides the changes into transactions, and [Step.Apply] executes one. An import
 //     is atomic only if it fits into one transaction.
 //
@@ -43,8 +42,8 @@
 //     or shut out their owners. For the same reason, File.Plan refuses to prune with a partial
 //     export of etcd.
 //   - Parse takes data as it is written, so YAML's types don't change values such as 010 or no.
-//   - Parse refuses unknown fields, and so do the commands of earlier releases. An export therefore
-//     has the fields zookeeper and prefix_quotas only on request, and a new field needs the same.
+//   - Parse refuses unknown fields, also in the command of the last release. An export must
+//     therefore have a new field only on request, as it has zookeeper and prefix_quotas.
 //   - A small file must not take unlimited memory. So parser.resolve limits what aliases add, and
 //     byPath the number of implied parents.
 //   - A step fails with [ErrConflict] if another client has changed the data or ACL that it
@@ -83,7 +82,7 @@
 //
 // Import:
 //
-//	plan.go        the comparison, and its adaptation to the state version
+//	plan.go        the comparison
 //	change.go      the difference for one node, and its description
 //	difference.go  previews of values, and the difference between two texts
 //	prefixes.go    the quotas of prefixes, from export to plan

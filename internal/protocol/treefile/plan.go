@@ -233,12 +233,10 @@ func (e *entry) applied(n Node, reset bool) *Node {
 	return &n
 }
 
-// numbersRepeat is the harm of a directory without its sequence.
-const numbersRepeat = "their sequence nodes can get numbers that were used before. ClickHouse then drops inserts"
-
 // WarnOfUnknownSequences returns the warning for directories whose records lack their sequence numbers.
 func WarnOfUnknownSequences(dirs string) string {
-	return "release 0.4 has deleted " + dirs + ", and hasn't recorded their sequence numbers: " + numbersRepeat
+	return "release 0.4 has deleted " + dirs + ", and hasn't recorded their sequence numbers: " +
+		"their sequence nodes can get numbers that were used before. ClickHouse then drops inserts"
 }
 
 // some names the first few of a list.

@@ -88,8 +88,3 @@ func (p *Plan) ComparePrefixes(have PrefixQuotas) {
 		p.Warnings = append(p.Warnings, "a prefix with a quota must lie directly in the directory of a recipe, so these get none: "+some(invalid))
 	}
 }
-
-func (c *Change) isPrefix() bool {
-	_, isPrefix := rulekey.Split(c.Path)
-	return isPrefix
-}

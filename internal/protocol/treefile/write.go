@@ -147,8 +147,7 @@ func (n *Node) zooKeeperFields() (names []string) {
 	return names
 }
 
-// WithoutZooKeeper returns the subtree for a file without the field zookeeper, which the commands
-// of releases up to 0.7 refuse.
+// WithoutZooKeeper returns the subtree for a file without the field zookeeper.
 func (src Source) WithoutZooKeeper() Source {
 	return func(after string) ([]Node, bool, error) {
 		page, more, err := src(after)
