@@ -6,7 +6,7 @@ import (
 	"github.com/coord-kv/coord/op/wire"
 )
 
-// The operations in this file change accounts and rules. They need an administrator and state version 2.
+// The operations in this file change accounts and rules. They need an administrator.
 
 // Limits of accounts and rules.
 const (
@@ -42,7 +42,7 @@ type SetAccount struct {
 }
 
 // LimitAccount changes the limits of an existing account. 0 removes a limit, and a negative number
-// keeps it. It needs state version 10.
+// keeps it.
 type LimitAccount struct {
 	Name        string
 	Rate        int32 // as in SetAccount
@@ -56,8 +56,8 @@ type LimitAccount struct {
 type RemoveAccount struct{ Name string }
 
 // AddToken gives an account another token, or a token that it has another expiry time. The error is node_exists if
-// another token has the name or the hash. From state version 8 on, a token beyond MaxTokens
-// replaces the one that has expired first, if any has.
+// another token has the name or the hash. A token beyond MaxTokens replaces the one
+// that has expired first, if any has.
 type AddToken struct {
 	Account string
 	Token   Token
@@ -72,8 +72,8 @@ type RemoveToken struct{ Account, Name string }
 // The first rule must be that of the root, and the rule of the root must grant Admin to a certificate or to an account
 // with a valid token. Otherwise the error is precondition_failed.
 //
-// From state version 9, a Path such as "/queues/shop-\x01" sets a prefix rule, which covers each
-// queue whose name begins with "shop-". No valid path has that last byte.
+// A Path such as "/queues/shop-\x01" sets a prefix rule, which covers each queue whose name begins
+// with "shop-". No valid path has that last byte.
 type SetRule struct {
 	Path string
 	ACL  []ACL

@@ -12,7 +12,7 @@ import (
 // skipping it.
 const FormatVersion = 2
 
-// plainFormat is the version of a batch without Earliest and Latest, which every release can decode.
+// plainFormat is the version of a batch without Earliest and Latest.
 const plainFormat = 1
 
 // decoder also remembers whether it is inside a transaction. Transactions can't nest, so hostile input can't cause deep
@@ -119,7 +119,7 @@ func (x *Request) AppendBody(b []byte) []byte {
 	return appendOp(b, x.Op)
 }
 
-// The optional parts of a request. Releases before state version 4 can decode only the first one.
+// The optional parts of a request.
 const (
 	hasKey   = 1 << iota
 	hasEpoch // without a sequence number

@@ -47,7 +47,8 @@ type Limits struct {
 	ACLEntries      int64         // of one node
 }
 
-// DefaultLimits returns the limits of state version 1. Later versions raise some of them.
+// DefaultLimits returns the limits of an empty state. A cluster raises some of them before it
+// serves.
 func DefaultLimits() Limits {
 	return Limits{
 		DataBytes: 1 << 20, RequestBytes: 4 << 20, TxnOps: 4096, ChangedNodes: 10_000, EventBytes: 1 << 20,

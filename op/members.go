@@ -95,7 +95,7 @@ type TakeSeat struct {
 // InitMembers records the initial members, unless the state has members. Only a leader proposes it.
 type InitMembers struct{ Members []Member }
 
-// ChangesMembers reports whether the verb changes the membership. Such verbs need state version 2.
+// ChangesMembers reports whether the verb changes the membership.
 func (v Verb) ChangesMembers() bool { return v >= VerbSetMember && v <= VerbInitMembers }
 
 func (*SetMember) Verb() Verb    { return VerbSetMember }

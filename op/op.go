@@ -97,7 +97,7 @@ func (v Verb) Internal() bool {
 	return (v >= VerbExpire && v <= VerbSetLevel) || v == VerbSetDeadlines || v == VerbInitMembers
 }
 
-// Administrative reports whether the verb changes the cluster itself, not its data. Such verbs need state version 2.
+// Administrative reports whether the verb changes the cluster itself, not its data.
 func (v Verb) Administrative() bool {
 	return (v >= VerbSetAccount && v <= VerbInitMembers) || v == VerbLimitAccount
 }
@@ -143,7 +143,7 @@ type Create struct {
 	Replace  bool          // if the node exists, set its data instead; not with Sequence
 
 	// Match makes Replace fail with node_exists if the node differs in its ACL, kind, TTL or owner.
-	// A nil ACL matches any ACL, and Persistent matches any kind. It needs state version 8.
+	// A nil ACL matches any ACL, and Persistent matches any kind.
 	Match bool
 }
 
@@ -182,27 +182,28 @@ type SetACL struct {
 
 // SetQuota limits the subtree at Path. A zero Quota removes the limit. The caller needs Admin on the node.
 //
-// From state version 11 on, Path may be that of a prefix rule, as in SetRule. The quota then covers
-// all recipes with that prefix, and the caller needs Admin on the root.
+// Path may be that of a prefix rule, as in SetRule. The quota then covers all recipes with that
+// prefix, and the caller needs Admin on the root.
 type SetQuota struct {
 	Path  string
 	Quota Quota
 }
 
 // RaiseSequence makes the sequence numbers below Path continue at Next or higher, as a restored directory must. It never lowers
-// them, and causes no event. The caller needs Make on the node. It needs state version 5.
+// them, and causes no event. The caller needs Make on the node.
 type RaiseSequence struct {
 	Path string
 	Next uint64 // at most 9,000,000,000, so that the directory has numbers left
 }
 
 // Receive gives the caller's session the first item of a queue that is neither claimed nor delayed: it creates the item's claim, and
-// counts the attempt. The error is no_node if there is no such item. It is valid only in a transaction, and needs state version 5.
+// counts the attempt. The error is no_node if there is no such item. It is valid only in a
+// transaction.
 //
 // The result has the item's Path and Stat, and its Data if that has at most 1 KiB. Count is the number of the attempt, from 1.
 // Rank.Len is the number of items that are still available.
 //
-// With NotLast, up to 1,000 such items are passed over, and none below state version 6. Then the error is precondition_failed.
+// With NotLast, up to 1,000 such items are passed over. Then the error is precondition_failed.
 type Receive struct {
 	Queue      string        // path of the queue's node
 	Attempts   int64         // the queue's maximum number of attempts
@@ -212,8 +213,7 @@ type Receive struct {
 
 // AsZooKeeper makes the later operations of its transaction give the node at Path the behaviour
 // that it would get from a ZooKeeper client, as a restored node must. It changes nothing by itself,
-// and these operations need their usual permissions. It is valid only in a transaction, and needs
-// state version 8.
+// and these operations need their usual permissions. It is valid only in a transaction.
 type AsZooKeeper struct {
 	Path string
 	Kind bool // a new container waits for its first child, and stays for a minute after its last
@@ -269,7 +269,8 @@ type Rule struct {
 }
 
 // Holder fails the transaction with stale_token unless the node in Dir that was created at zxid Token holds the lock
-// under Rule. From state version 6 on, the zero Rule stands for the one in that node's name, because the text of a token has none.
+// under Rule. The zero Rule stands for the one in that node's name, because the text of a token has
+// none.
 type Holder struct {
 	Dir   string
 	Token Zxid
@@ -307,8 +308,8 @@ type OpenSession struct {
 	Lease    bool          // only requests keep the session alive, a connection doesn't
 	Metadata []byte        // opaque, at most 4 KiB
 
-	// ZooKeeper marks the session of a ZooKeeper client; see fsm.Session. It needs state version 3, and only the ZooKeeper port
-	// may set it. It is encoded as a verb of its own, so that the encoding of other sessions is that of every release.
+	// ZooKeeper marks the session of a ZooKeeper client; see fsm.Session. Only the ZooKeeper port
+	// may set it. It is encoded as a verb of its own.
 	ZooKeeper bool
 }
 
@@ -341,22 +342,22 @@ type CloseSession struct {
 }
 
 // Adopt gives an ephemeral node of the caller's session the claim of the request, which may be 0; see [Request.Claim]. The error is
-// no_node if the session has no such node. It needs state version 4.
+// no_node if the session has no such node.
 type Adopt struct{ Path string }
 
-// Withdraw deletes the ephemeral nodes of the caller's session that have the claim of the request. It needs state version 4. From state
-// version 6 on, the receipt of an item that is withdrawn doesn't count as an attempt.
+// Withdraw deletes the ephemeral nodes of the caller's session that have the claim of the request.
+// The receipt of an item that is withdrawn doesn't count as an attempt.
 type Withdraw struct{}
 
-// ClearHistory makes every member erase what its journal has about a subtree. It needs Admin in all rules of the subtree, and
-// state version 4.
+// ClearHistory makes every member erase what its journal has about a subtree. It needs Admin in all
+// rules of the subtree.
 type ClearHistory struct{ Path string }
 
 // Expiry identifies a session to expire. It has no effect if the session was attached or its timeout was set in the
 // meantime.
 type Expiry struct {
 	Session SessionID
-	Epoch   uint64 // the session's revision: its epoch plus, from state version 3 on, the number of SetTimeouts
+	Epoch   uint64 // the session's revision: its epoch plus the number of SetTimeouts
 	Timeout time.Duration
 }
 
@@ -364,9 +365,8 @@ type Expiry struct {
 // majority has confirmed that it leads.
 type Expire struct{ Sessions []Expiry }
 
-// Reap deletes those of the container and TTL nodes that are still due. From state version 8 on,
-// the record of a past holder and the empty parent of a recipe needn't be due. Only a leader
-// proposes it.
+// Reap deletes those of the container and TTL nodes that are still due. The record of a past holder
+// and the empty parent of a recipe needn't be due. Only a leader proposes it.
 type Reap struct{ Paths []string }
 
 // SetLevel raises the state version. Only a leader proposes it, once every member supports that version.
@@ -376,7 +376,7 @@ type SetLevel struct{ Level uint32 }
 type SetLimits struct{ Limits Limits }
 
 // SetDeadlines records when sessions will expire unless they are kept alive, so that the next leader doesn't give them
-// their full timeout again. Only a leader proposes it, from state version 2 on.
+// their full timeout again. Only a leader proposes it.
 type SetDeadlines struct{ Sessions []Deadline }
 
 // Deadline is the time that a session has left. 0 removes the record and that of a former timeout, whatever Epoch and Timeout are.

@@ -16,17 +16,18 @@ type Key struct {
 type Request struct {
 	Tag     Tag
 	Session SessionID // of the caller; 0 for none
-	Epoch   uint64    // of the attachment that sent the request; without Seq, it is optional and needs state version 4
+	Epoch   uint64    // of the attachment that sent the request; without Seq, it is optional
 	Seq     uint64    // sequence number, from 1; 0 for none
 	Ack     uint64    // the lowest sequence number without a response; lower results are no longer stored
 	Key     *Key
 	Auth    []Identity // identities that the caller has proven; "world" is implied
 	Op      Op
 
-	// Claim identifies a client's request for which a member runs a recipe; 0 for none. It needs state version 4. The ephemeral nodes
-	// of the session that the request creates or sets get the claim. The request fails with superseded if it would delete another
-	// node of the session, or close a session that has only other nodes. From state version 6 on, a session that the request opens
-	// stands for the claim: if that session ends without being closed, the claim is withdrawn.
+	// Claim identifies a client's request for which a member runs a recipe; 0 for none. The
+	// ephemeral nodes of the session that the request creates or sets get the claim. The request
+	// fails with superseded if it would delete another node of the session, or close a session that
+	// has only other nodes. A session that the request opens stands for the claim: if that session
+	// ends without being closed, the claim is withdrawn.
 	Claim uint64
 }
 
@@ -36,8 +37,9 @@ type Batch struct {
 	Age      uint64 // milliseconds since the leader proposed or received the previous batch, by its monotonic clock
 	Requests []*Request
 
-	// Earliest and Latest are bounds of the time of this batch by the wall clocks of a majority, or 0 if there is none. They
-	// need state version 3. TTL nodes count the time from Latest of one batch to Earliest of the next if that is longer than Age.
+	// Earliest and Latest are bounds of the time of this batch by the wall clocks of a majority, or 0
+	// if there is none. TTL nodes count the time from Latest of one batch to Earliest of the next
+	// if that is longer than Age.
 	Earliest, Latest Time
 }
 
