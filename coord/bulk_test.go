@@ -275,31 +275,28 @@ func TestBulkKeepsOrderOfJSON(t *testing.T) {
 	})
 }
 
-// A client of release 0.7 can fill its pipeline, and then can't read whether it has lost a lock.
-func TestPongWaitsBehindFullBulk(t *testing.T) {
-	for reads, want := range map[uint64]bool{50: true, 1000: false} {
-		slowBubble(t, 1, 1e5, func(t *testing.T, cluster *coordtest.Cluster) {
-			ws := dialSlowly(t, cluster, "coord.v1.bin")
-			b := frame.Append(nil, &frame.Hello{ID: 1})
-			for i := range reads {
-				b = frame.Append(b, &frame.Read{ID: 3 + i, Op: &op.Get{Path: "/bulk/0"}})
-			}
-			ws.WriteMessage(websocket.BinaryMessage, b)
-			time.AfterFunc(time.Second, func() { ws.WriteMessage(websocket.BinaryMessage, frame.Append(nil, &frame.Ping{ID: 2})) })
+// A keep-alive is confirmed while large responses wait.
+func TestPongOvertakesBulk(t *testing.T) {
+	slowBubble(t, 1, 1e5, func(t *testing.T, cluster *coordtest.Cluster) {
+		ws := dialSlowly(t, cluster, "coord.v1.bin")
+		b := frame.Append(nil, &frame.Hello{ID: 1})
+		for i := range uint64(50) {
+			b = frame.Append(b, &frame.Read{ID: 3 + i, Op: &op.Get{Path: "/bulk/0"}})
+		}
+		ws.WriteMessage(websocket.BinaryMessage, b)
+		time.AfterFunc(time.Second, func() { ws.WriteMessage(websocket.BinaryMessage, frame.Append(nil, &frame.Ping{ID: 2})) })
 
-			early := false
-			for range 20 {
-				_, message, err := ws.ReadMessage()
-				if err != nil {
-					t.Fatal(err)
-				}
-				early = early || frame.Kind(message[0]) == frame.KindPong
+		for range 20 {
+			_, message, err := ws.ReadMessage()
+			if err != nil {
+				t.Fatal(err)
 			}
-			if early != want {
-				t.Errorf("the pong behind %d reads is among the first 20 messages: %v, want %v", reads, early, want)
+			if frame.Kind(message[0]) == frame.KindPong {
+				return
 			}
-		})
-	}
+		}
+		t.Error("the pong behind 50 reads isn't among the first 20 messages")
+	})
 }
 
 // Transactions that succeed alone also succeed together.

@@ -218,7 +218,7 @@ func TestGoaway(t *testing.T) {
 	})
 }
 
-// A member of an older release with a full disk refuses keep-alives, but sends no goaway. The client leaves it.
+// The client leaves a member that refuses keep-alives, even without a goaway.
 func TestRefusedKeepAlive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(1)

@@ -34,7 +34,7 @@ func stored(text string) map[string]string {
 	return values
 }
 
-// TestStoredShapes has empty values and lists as every release since 0.7 stores them.
+// TestStoredShapes has empty values and lists in their stored format.
 func TestStoredShapes(t *testing.T) {
 	for text, want := range map[string]string{
 		"hosts=;pair=;nodes=;flags=;day=;db=": `{}`,

@@ -290,21 +290,21 @@ func (n *node) start() {
 		n.c.t.Fatalf("coordtest: member %d is already running", n.index)
 	}
 	log := n.c.cfg.log.With("member", n.name)
-	metrics := metrics.New()
+	observed := metrics.New()
 	var disk vfs.FS = n.fs
 	if n.c.cfg.disk != nil {
 		disk = n.c.cfg.disk(n.index, disk)
 	}
 	m, err := member.Open(member.Config{
 		Name: n.name, Memory: true, Members: n.c.list()[:max(n.c.voters, n.index+1)], Listener: n.peers.open(), Dial: n.c.net.dialMember(n.index),
-		Logger: log, Observe: metrics, Disk: storage.Options{FS: disk, Manifest: n.manifest.Open, SegmentBytes: 4 << 20},
+		Logger: log, Observe: observed, Disk: storage.Options{FS: disk, Manifest: n.manifest.Open, SegmentBytes: 4 << 20},
 		JournalBytes: 4 << 20,
 	})
 	if err != nil {
 		n.c.t.Fatalf("coordtest: couldn't start member %d: %v", n.index, err)
 	}
 	frontend, err := api.New(api.Config{
-		Backend: m, Name: n.name, Version: "coordtest", Logger: log, Metrics: metrics, Limits: api.Limits{DrainTimeout: time.Second},
+		Backend: m, Name: n.name, Version: "coordtest", Logger: log, Metrics: observed, Limits: api.Limits{DrainTimeout: time.Second},
 	})
 	if err != nil {
 		n.c.t.Fatalf("coordtest: couldn't start member %d: %v", n.index, err)

@@ -376,8 +376,8 @@ func Names(ctx context.Context, via Via) iter.Seq2[string, error] {
 // does after its function has returned. A leader that hasn't resigned after its session's TTL, but at least 15 seconds, is
 // removed. With Run, the old leader becomes a candidate again, behind the others.
 //
-// The transfer is forced if the caller may not create nodes in the election. The new term then begins while the old leader is
-// still stopping.
+// The transfer is forced if the caller may not create nodes in the election. The new term then
+// begins while the old leader is still stopping.
 func Transfer(ctx context.Context, via Via, name, to, by string) error {
 	_, err := lock.Transfer(ctx, via.Conn(), name, to, by)
 	return err

@@ -36,54 +36,50 @@ func resignedElsewhere(w *clustertest.World, result error, waits bool) leadFunc 
 }
 
 // TestStepDown: after Resign, Keep and Run campaign again, unless the function has failed.
-//
-// Each row names the earlier releases with the same result. No rule serves them all: 0.6 always
-// campaigned again, 0.7 never did, and 0.8 returned only a failure after a Resign with the
-// function's own context. So the promise of docs/elections.md decides.
 func TestStepDown(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		first func(*clustertest.World) leadFunc
 		ends  error
 	}{
-		{name: "0.6, 0.8: the function resigns", first: func(*clustertest.World) leadFunc {
+		{name: "the function resigns", first: func(*clustertest.World) leadFunc {
 			return func(ctx context.Context, term *election.Term) error { return term.Resign(ctx) }
 		}},
-		{name: "0.6, 0.8: the function resigns and returns the error of its context", first: func(*clustertest.World) leadFunc {
+		{name: "the function resigns and returns the error of its context", first: func(*clustertest.World) leadFunc {
 			return func(ctx context.Context, term *election.Term) error {
 				term.Resign(ctx)
 				<-ctx.Done()
 				return ctx.Err()
 			}
 		}},
-		{name: "0.7, 0.8: the function fails and resigns", ends: errDatabase, first: func(*clustertest.World) leadFunc {
+		{name: "the function fails and resigns", ends: errDatabase, first: func(*clustertest.World) leadFunc {
 			return func(ctx context.Context, term *election.Term) error {
 				defer term.Resign(ctx)
 				return errDatabase
 			}
 		}},
-		{name: "0.7: the function fails and resigns with a new context", ends: errDatabase, first: func(w *clustertest.World) leadFunc {
+		{name: "the function fails and resigns with a new context", ends: errDatabase, first: func(w *clustertest.World) leadFunc {
 			return func(_ context.Context, term *election.Term) error {
 				defer term.Resign(w.Context())
 				return errDatabase
 			}
 		}},
-		{name: "0.6, 0.8: the function resigns with a new context", first: func(w *clustertest.World) leadFunc {
+		{name: "the function resigns with a new context", first: func(w *clustertest.World) leadFunc {
 			return func(_ context.Context, term *election.Term) error { return term.Resign(w.Context()) }
 		}},
-		{name: "0.6, 0.8: another Resign cancels the function", first: func(w *clustertest.World) leadFunc {
+		{name: "another Resign cancels the function", first: func(w *clustertest.World) leadFunc {
 			return resignedElsewhere(w, context.Canceled, false)
 		}},
-		{name: "0.6, 0.8: the function returns during another Resign", first: func(w *clustertest.World) leadFunc {
+		{name: "the function returns during another Resign", first: func(w *clustertest.World) leadFunc {
 			return resignedElsewhere(w, nil, false)
 		}},
-		{name: "0.6, 0.8: the function returns after another Resign", first: func(w *clustertest.World) leadFunc {
+		{name: "the function returns after another Resign", first: func(w *clustertest.World) leadFunc {
 			return resignedElsewhere(w, nil, true)
 		}},
-		{name: "0.7: the function fails during another Resign", ends: errDatabase, first: func(w *clustertest.World) leadFunc {
+		{name: "the function fails during another Resign", ends: errDatabase, first: func(w *clustertest.World) leadFunc {
 			return resignedElsewhere(w, errDatabase, false)
 		}},
-		{name: "0.7: the function fails after another Resign", ends: errDatabase, first: func(w *clustertest.World) leadFunc {
+		{name: "the function fails after another Resign", ends: errDatabase, first: func(w *clustertest.World) leadFunc {
 			return resignedElsewhere(w, errDatabase, true)
 		}},
 	} {
