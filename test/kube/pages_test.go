@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	chartPage = "kubernetes.md"
-	plainPage = "kubernetes-manifests.md"
-	olderPage = "../CHANGELOG.md" // its steps for Kubernetes are for the plain manifests
+	chartPage   = "kubernetes.md"
+	plainPage   = "kubernetes-manifests.md"
+	upgradePage = "upgrading.md" // its commands for Kubernetes are for the plain manifests
 
 	upgrade = "helm -n coord upgrade coord deploy/chart --reset-then-reuse-values --set "
 	inPod   = "kubectl -n coord exec coord-0 -- /coord "
@@ -282,30 +282,32 @@ func TestPlainPage(t *testing.T) {
 	o.expect(inPod+"get /state", "newer")
 }
 
-// TestOlderManifests runs the last release with the manifests of each release, and upgrades it by the documented steps.
+// TestOlderManifests runs the last release with the manifests of earlier ones, and upgrades it by
+// the documented steps.
 func TestOlderManifests(t *testing.T) {
+	const outage = "Stopping all members in Kubernetes"
 	o := newOperator(t)
-	for _, from := range []struct{ release, apply, page, section string }{
-		{"0.4", "apply", plainPage, "Upgrades"},
-		{"0.4", "apply", olderPage, "With server-side apply"},
-		{"0.4", "apply --server-side", plainPage, "Upgrades"},
-		{"0.4", "apply", chartPage, "From the plain manifests"},
-		{"0.3", "apply", plainPage, "Upgrades"},
-		{"0.3", "apply", olderPage, "With server-side apply"},
-		{"0.2", "apply", olderPage, "Without the volume for backups"},
-		{"0.2", "apply", chartPage, "From the plain manifests"},
+	for _, from := range []struct{ release, page, section string }{
+		{testenv.LastRelease, plainPage, "Upgrades"},
+		{testenv.LastRelease, chartPage, "From the plain manifests"},
+		{"0.4", upgradePage, outage},
+		{"0.2", upgradePage, outage}, // it has no volume for backups
 	} {
-		t.Run(from.release+" "+from.apply+" "+from.section, func(t *testing.T) {
+		t.Run(from.release+" "+from.section, func(t *testing.T) {
 			o := &operator{o.cluster, t, o.home}
 			defer o.run("kubectl -n coord delete statefulset/coord; kubectl -n coord delete pod --all --force; kubectl delete namespace coord")
 			o.follow(plainPage, "Certificates")
-			old := hurry(must(testenv.ReleaseFile(root, from.release, "deploy/kubernetes/members.yaml")))
-			if network, err := testenv.ReleaseFile(root, from.release, "deploy/kubernetes/network.yaml"); err == nil { // release 0.2 has none
+			old := hurry(releasedFile(t, from.release, "deploy/kubernetes/members.yaml"))
+			if network, err := testenv.ReleaseFile(root, from.release, "deploy/kubernetes/network.yaml"); err == nil { // the oldest has none
 				old += "---\n" + string(network)
 			}
 			o.write("old.yaml", strings.Replace(old, ":VERSION", ":"+testenv.LastRelease, 1))
-			o.run("kubectl -n coord " + from.apply + " -f old.yaml; deploy/kubernetes/rollout; " + inPod + "set /state kept")
-			o.rolls("the upgrade", 3, func() { o.run(strings.Replace(o.steps(from.page, from.section), "apply -f", from.apply+" -f", 1)) })
+			o.run("kubectl -n coord apply -f old.yaml; deploy/kubernetes/rollout; " + inPod + "set /state kept")
+			if from.section == outage {
+				o.follow(from.page, from.section)
+			} else {
+				o.rolls("the upgrade", 3, func() { o.follow(from.page, from.section) })
+			}
 			o.expect(inPod+"get /state", "kept")
 			o.expectOption("journal-size", "0B")
 			if status := o.put(); status != http.StatusCreated {

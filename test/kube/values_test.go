@@ -105,7 +105,7 @@ containerSecurityContext: {readOnlyRootFilesystem: false}
 		"spec", "containers", 0, "securityContext")
 
 	// Kubernetes refuses an upgrade that changes these.
-	old := releasedFile(t, "0.5", "deploy/kubernetes/members.yaml")
+	old := releasedFile(t, testenv.LastRelease, "deploy/kubernetes/members.yaml")
 	_, set, _ := strings.Cut(string(old), "kind: StatefulSet\n")
 	for _, field := range []string{"selector", "serviceName", "podManagementPolicy"} {
 		expectAt(t, all, "StatefulSet/coord", at(set, "spec", field), "spec", field)
