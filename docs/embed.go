@@ -4,7 +4,7 @@ package docs
 
 import "embed"
 
-// Pages has the pages for users, their table of contents, and the table of moved text.
+// Pages has the pages for users, and their table of contents.
 //
 //go:embed *.md
 var Pages embed.FS

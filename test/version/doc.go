@@ -2,8 +2,8 @@
 // support window, and the resolver's go.mod and go.work. The newest section of the changelog says
 // which release this commit belongs to.
 //
-//	go test ./test/version                    # any commit; that section may be unreleased
-//	go test ./test/version -release v0.6.0    # this commit is ready for that tag
+//	go test ./test/version                     # any commit; that section may be unreleased
+//	go test ./test/version -release v0.12.0    # this commit is ready for that tag
 //
 // docs/internals/releasing.md has the steps of a release.
 package version

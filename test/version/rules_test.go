@@ -35,8 +35,8 @@ func first(text, pattern string) string {
 
 // section is a release in the changelog.
 type section struct {
-	name     string // 0.6 or 0.6.1
-	minor    string // 0.6
+	name     string // 0.12 or 0.12.1
+	minor    string // 0.12
 	released bool
 }
 
@@ -59,7 +59,7 @@ func parseChangelog(text string) ([]section, error) {
 	for i, heading := range all(text, `^## .*`) {
 		m := all(heading[0], `^## ((\d+\.\d+)(?:\.\d+)?) \((unreleased|commit [0-9a-f]+|(\d{4}-\d\d-\d\d))\)$`)
 		if m == nil {
-			return nil, fmt.Errorf(`the heading %q isn't like "## 0.6 (unreleased)" or "## 0.6 (YYYY-MM-DD)"`, heading[0])
+			return nil, fmt.Errorf(`the heading %q isn't like "## 0.12 (unreleased)" or "## 0.12 (YYYY-MM-DD)"`, heading[0])
 		}
 		if date := m[0][4]; date != "" {
 			if _, err := time.Parse(time.DateOnly, date); err != nil {
@@ -92,7 +92,7 @@ func (c *check) report(file, format string, args ...any) {
 // problems returns what disagrees. tag is empty, unless the files must be ready for it. commit returns the hash of an earlier release.
 func (f files) problems(tag string, commit func(release string) string) []string {
 	if tag != "" && all(tag, `^v\d+\.\d+\.\d+(-rc\.\d+)?$`) == nil {
-		return []string{fmt.Sprintf("the tag %q isn't like v0.6.0 or v0.6.0-rc.1", tag)}
+		return []string{fmt.Sprintf("the tag %q isn't like v0.12.0 or v0.12.0-rc.1", tag)}
 	}
 	sections, err := parseChangelog(f[changelogFile])
 	if err != nil {
@@ -110,13 +110,13 @@ func (f files) problems(tag string, commit func(release string) string) []string
 	if got := first(f[chartFile], `^version: *"?([^"\s]+)`); got != newest.version() {
 		c.report(chartFile, "version is %s, want %s, as in the changelog", got, newest.version())
 	}
-	c.window(c.stateVersions())
+	c.window(c.stateVersions(commit))
 	c.resolver(tag, commit)
 	return c.found
 }
 
 // stateVersions returns the highest state version of each release that has added one.
-func (c *check) stateVersions() map[string]string {
+func (c *check) stateVersions(commit func(string) string) map[string]string {
 	added := map[string]string{}
 	highest := "missing"
 	for _, block := range all(c.files[stateFile], `^// Version (\d+) (?:came with release (\S+)|isn't released yet)\.\nconst \(\n((?s:.*?))^\)`) {
@@ -125,8 +125,8 @@ func (c *check) stateVersions() map[string]string {
 		switch {
 		case release == "" && c.sections[0].released:
 			c.report(stateFile, `write "Version %s came with release %s." instead of "isn't released yet"`, highest, c.sections[0].minor)
-		case release != "" && !slices.Contains(c.sections, section{release, release, true}):
-			c.report(stateFile, "version %s names %s, which isn't a released section of the changelog", highest, release)
+		case release != "" && commit(release) == "" && !slices.Contains(c.sections, section{release, release, true}):
+			c.report(stateFile, "version %s names %s, which hasn't been released", highest, release)
 		}
 		added[release] = highest
 		for _, constant := range all(block[3], `^\t(\w+) += (\d+)`) {

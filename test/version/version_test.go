@@ -11,7 +11,7 @@ import (
 	"github.com/coord-kv/coord/test/testenv"
 )
 
-var release = flag.String("release", "", "`tag` for which this commit must be ready, such as v0.6.0 or v0.6.0-rc.1")
+var release = flag.String("release", "", "`tag` for which this commit must be ready, such as v0.12.0 or v0.12.0-rc.1")
 
 func TestFilesAgree(t *testing.T) {
 	f := files{}
@@ -50,11 +50,13 @@ func (f files) with(t *testing.T, name, old, new string) files {
 
 func TestProblems(t *testing.T) {
 	const byCommit = "v0.0.0-20300101000000-aaaaaaaaaaaa"
-	commit := func(version string) string { return map[string]string{"1.1": strings.Repeat("a", 40)}[version] }
+	commits := map[string]string{"0.99": strings.Repeat("9", 40), "1.1": strings.Repeat("a", 40)}
+	commit := func(version string) string { return commits[version] }
 	working := files{
 		changelogFile: "# Changelog\n\n## 1.2 (unreleased)\n\n### New\n\n## 1.1 (commit aaaaaaa)\n\n## 1.0 (2029-01-31)\n",
 		chartFile:     "apiVersion: v2\nversion: 1.2.0\n",
-		stateFile: "const Newest = 3\n\n// Version 2 came with release 1.1.\nconst (\n\tOld = 2\n)\n\n" +
+		stateFile: "const Newest = 3\n\n// Version 1 came with release 0.99.\nconst (\n\tBeforeChangelog = 1\n)\n\n" +
+			"// Version 2 came with release 1.1.\nconst (\n\tOld = 2\n)\n\n" +
 			"// Version 3 isn't released yet.\nconst (\n\t// New adds something.\n\tNew = 3\n)\n",
 		supportFile:   "const (\n\tOldestRelease = \"1.1\"\n\tOldestVersion = 2\n)\n",
 		resolverFile:  requiring(byCommit),

@@ -12,7 +12,7 @@ function expect<T>(what: string, got: T, want: NoInfer<T>) {
   }
 }
 
-// A flag is a boolean, or a string as in programs for earlier releases.
+// A flag is a boolean, or a string.
 for (const parents of [true, "true"] as const) {
   const put = await client.PUT("/v1/nodes/{path}", {
     params: { path: { path: `typescript/${typeof parents}/node` }, query: { parents } },
