@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -12,65 +11,101 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	changelog "github.com/coord-kv/coord"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/op"
+	"github.com/coord-kv/coord/test/compat"
+	"github.com/coord-kv/coord/test/testenv"
 )
 
 var writeBaseline = flag.String("write-baseline", "", "`file` into which TestReleased writes today's commands")
 
-// TestReleased: scripts written for any release keep working. Its commands, aliases, flags and exit codes still exist, though old
-// names may be hidden. The names of flags are also those of environment variables and of keys in the configuration file.
+// TestReleased: the commands, aliases, flags and exit codes of the last release still exist, unless
+// a step in the changelog names them. The names of flags are also those of environment variables
+// and of keys in the configuration file.
 func TestReleased(t *testing.T) {
+	baseline, err := os.ReadFile("../../.ci/baseline/commands.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := compat.Check(changelog.Text, testenv.LastRelease, breaksSince(string(baseline))); err != nil {
+		t.Fatal(err)
+	}
 	if *writeBaseline != "" {
 		if err := os.WriteFile(*writeBaseline, []byte(commandLine(allCommands())), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	baselines, _ := filepath.Glob("../../.ci/baseline/*/commands.txt")
-	if len(baselines) == 0 {
-		t.Fatal("there is no baseline")
+}
+
+func TestBreaksSince(t *testing.T) {
+	const baseline = `coord --timeout --gone
+coord locks|lost
+coord gone --flag
+coord rm -R=recursive -x=yes --gone
+no_node: exit code 3
+no_node: exit code 99
+`
+	var got []string
+	for _, b := range breaksSince(baseline) {
+		got = append(got, strings.Join(b.Names, ","))
 	}
-	for _, file := range baselines {
-		t.Run(filepath.Base(filepath.Dir(file)), func(t *testing.T) { checkReleased(t, file) })
+	want := []string{"--gone", "lost", "gone", "rm,-x", "rm,--gone", "no_node"}
+	if !slices.Equal(got, want) {
+		t.Errorf("the breaks have the names %q, want %q", got, want)
 	}
 }
 
-func checkReleased(t *testing.T, baseline string) {
-	root := allCommands()
-	text, err := os.ReadFile(baseline)
-	if err != nil {
-		t.Fatal(err)
+// breaksSince compares today's commands with a result of [commandLine].
+func breaksSince(baseline string) []compat.Break {
+	var breaks []compat.Break
+	add := func(change string, names ...string) {
+		names = slices.DeleteFunc(names, func(name string) bool { return name == "" }) // the root's
+		breaks = append(breaks, compat.Break{Change: change, Names: names})
 	}
-	for line := range strings.Lines(string(text)) {
-		words := strings.Fields(line)
+	root := allCommands()
+	for line := range strings.Lines(baseline) {
 		if name, exit, ok := strings.Cut(strings.TrimSpace(line), ": exit code "); ok {
 			if code, _ := op.CodeOf(name); fmt.Sprint(errcode.Of(code).Exit) != exit {
-				t.Errorf("%s had the exit code %s", name, exit)
+				add(name+" had the exit code "+exit, name)
 			}
 			continue
 		}
+		words := strings.Fields(line)
 		end := slices.IndexFunc(append(words, "-"), func(word string) bool { return word[0] == '-' })
-		for name := range strings.SplitSeq(words[end-1], "|") {
-			checkCommand(t, root, append(slices.Clone(words[:end-1]), name), words[end:])
+		for i, spelling := range strings.Split(words[end-1], "|") {
+			path := append(slices.Clone(words[:end-1]), spelling)[1:]
+			name := strings.Join(path, " ")
+			c, rest, err := root.Find(path)
+			switch {
+			case err != nil || len(rest) > 0:
+				add("coord "+name+" was a command", name)
+			case i == 0: // its aliases have the same flags
+				for _, f := range missingFlags(c, words[end:]) {
+					add(c.CommandPath()+" had the flag "+f, name, f)
+				}
+			}
 		}
 	}
+	return breaks
 }
 
-func checkCommand(t *testing.T, root *cobra.Command, path, flags []string) {
-	c, rest, err := root.Find(path[1:])
-	if err != nil || len(rest) > 0 {
-		t.Errorf("%s was a command", strings.Join(path, " "))
-		return
-	}
+// missingFlags takes flags as --NAME or -LETTER=NAME, and returns the spellings that c lacks.
+func missingFlags(c *cobra.Command, flags []string) []string {
+	var missing []string
 	for _, f := range flags {
-		name, letter := strings.TrimPrefix(f, "--"), ""
-		if l, long, ok := strings.Cut(name, "="); ok {
-			name, letter = long, l[1:]
+		short, name, hasShort := strings.Cut(f, "=")
+		if !hasShort {
+			name = strings.TrimPrefix(f, "--")
 		}
-		if now := c.Flag(name); now == nil || (letter != "" && now.Shorthand != letter) {
-			t.Errorf("%s had the flag %s: keep it, if need be hidden", c.CommandPath(), f)
+		switch now := c.Flag(name); {
+		case now == nil:
+			missing = append(missing, "--"+name)
+		case hasShort && "-"+now.Shorthand != short:
+			missing = append(missing, short)
 		}
 	}
+	return missing
 }
 
 // commandLine lists commands with their aliases and flags, and error codes with their exit codes.
