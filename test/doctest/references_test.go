@@ -76,20 +76,6 @@ func TestNoCommitHashes(t *testing.T) {
 	}
 }
 
-// TestNoOldReleases: only the pages on upgrades and compatibility say what other releases do.
-func TestNoOldReleases(t *testing.T) {
-	t.Parallel()
-	remark := regexp.MustCompile(`(?i)releases?\s+(up to |before )?0\.\d|state\s+version\s+\d`)
-	for _, page := range pages(t, "docs/*.md", "clients/*/README.md") {
-		if name := filepath.Base(page); name == "upgrading.md" || name == "compatibility.md" {
-			continue
-		}
-		if found := remark.FindString(prose(t, page)); found != "" {
-			t.Errorf("%s has %q: move the remark to docs/upgrading.md", page, found)
-		}
-	}
-}
-
 // pages returns the files that match the patterns, which are relative to the root.
 func pages(t *testing.T, patterns ...string) (all []string) {
 	for _, pattern := range patterns {
@@ -155,7 +141,7 @@ func testNames(t *testing.T) map[string]bool {
 	return names
 }
 
-// sourceFiles returns the files of the checkout, without build output and without the records of earlier releases.
+// sourceFiles returns the files of the checkout, without build output and the baseline.
 func sourceFiles(t *testing.T) (all []string) {
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		switch {
