@@ -125,7 +125,7 @@ func TestOldDataWithPartialSubject(t *testing.T) {
 
 	p.admin(t, "rules", "set", "/", whole+"=admin")
 	expectRead("/shared", http.StatusOK, "value")
-	p.admin(t, "acl", "set", "/private", whole+":cdrwa")
+	p.admin(t, "acls", "set", "/private", whole+":cdrwa")
 	expectRead("/private", http.StatusOK, "secret")
 }
 
