@@ -27,7 +27,7 @@ func setOnly(t *testing.T, variables ...string) {
 // TestServiceRollout in test/e2e uses the variables with a member.
 func TestEnvironment(t *testing.T) {
 	token, file := spec.NewToken(), filepath.Join(t.TempDir(), "token")
-	if err := os.WriteFile(file, []byte("from-file\r\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("\ufefffrom-file\r\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	env := WithEnvironment()

@@ -13,16 +13,20 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/base/userfile"
 )
 
-// WithTokenFile is like WithTokenSource, with a file that contains only the token, in UTF-8.
+// WithTokenFile is like WithTokenSource, with a file that contains only the token.
 func WithTokenFile(name string) Option {
 	return WithTokenSource(func() (string, error) {
 		raw, err := os.ReadFile(name)
 		if e, ok := errors.AsType[*fs.PathError](err); ok {
 			e.Path = spec.HideTokens(e.Path)
 		}
-		return strings.TrimPrefix(string(raw), "\ufeff"), err
+		if err != nil {
+			return "", err
+		}
+		return userfile.Text(raw)
 	})
 }
 

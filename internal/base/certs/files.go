@@ -34,7 +34,7 @@ const (
 // MemberHost returns the DNS name that the certificate of a member must have. The name is never resolved.
 func MemberHost(member string) string { return member + memberDomain }
 
-// readPEM returns the text of a PEM file, in whichever encoding an editor has saved it.
+// readPEM returns the text of a PEM file, also of one that an editor has saved.
 func readPEM(file string) (string, error) {
 	raw, err := userfile.Read(file, maxFile)
 	if err != nil {
@@ -44,7 +44,10 @@ func readPEM(file string) (string, error) {
 		return "", fmt.Errorf("%s is empty", file)
 	}
 	text, err := userfile.Text(raw)
-	if err != nil || !strings.Contains(text, "-----BEGIN ") {
+	if err != nil {
+		return "", fmt.Errorf("%s isn't in PEM format: %w", file, err)
+	}
+	if !strings.Contains(text, "-----BEGIN ") {
 		return "", fmt.Errorf("%s isn't in PEM format: it has no -----BEGIN line", file)
 	}
 	// Pasted text may be indented, and concatenated files may lack a line end between them.

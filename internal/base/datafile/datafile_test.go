@@ -138,19 +138,29 @@ func TestEncodings(t *testing.T) {
 		windows := strings.ReplaceAll(text, "\n", "\r\n")
 		for how, raw := range map[string][]byte{
 			"as it is": []byte(text), "with a mark": []byte(mark + text), "Windows": []byte(mark + windows), "old Mac": []byte(strings.ReplaceAll(text, "\n", "\r")),
-			"UTF-16LE": wide(mark+windows, 0, 1), "UTF-16BE": wide(mark+text, 1, 0), "UTF-16LE without a mark": wide(text, 0, 1), "UTF-16BE without a mark": wide(text, 1, 0),
+			"UTF-16LE": wide(mark+windows, 0, 1), "UTF-16BE": wide(mark+text, 1, 0),
 		} {
 			if got := show(Values(name, raw)); got != `a="é😀" b="2"` {
 				t.Errorf("%s %s: %s", name, how, got)
 			}
 		}
 	}
+	const (
+		invalid = "a character is neither UTF-8 nor UTF-16; save the file as UTF-8"
+		zero    = "there is a zero byte, as in binary data, UTF-32, or UTF-16 without a byte-order mark; save text as UTF-8"
+	)
+	if got := show(Values("a.yaml", []byte("a: \ufffd"))); got != "a=\"\ufffd\"" {
+		t.Errorf("a replacement character in valid UTF-8 gives %s; want it kept", got)
+	}
 	for text, want := range map[string]string{
-		"a: 1\r\nb: caf\xe9\r\n":          "line 2: it is not UTF-8 (byte 0xE9); save the file as UTF-8",
-		"a: 1\nb: 1\x00\n":                "line 2: there is a zero byte; is it a text file?",
-		"\xff\xfea\x00:\x00 \x00\x00\xd8": "line 1: it is damaged UTF-16; save the file as UTF-8",
-		"\xff\xfea\x00:\x00 ":             "line 1: it is damaged UTF-16; save the file as UTF-8",
-		"\xff\xfe\x00\x00a\x00\x00\x00":   "line 1: it is UTF-32; save it as UTF-8",
+		"a: 1\r\nb: caf\xe9\r\n":          "line 2: " + invalid,
+		mark + "a: 1\nb: caf\xe9\n":       "line 2: " + invalid,
+		"\xff\xfea\x00:\x00 \x00\x00\xd8": "line 1: " + invalid,
+		"\xff\xfea\x00:\x00 ":             "line 1: " + invalid,
+		"a: 1\nb: 1\x00\n":                "line 2: " + zero,
+		"\xff\xfe\x00\x00a\x00\x00\x00":   "line 1: " + zero,
+		string(wide("a: é", 0, 1)):        "line 1: " + zero,
+		string(wide("a: é", 1, 0)):        "line 1: " + zero,
 	} {
 		if _, err := Values("a.yaml", []byte(text)); err == nil || err.Error() != want {
 			t.Errorf("%q: %v", text, err)

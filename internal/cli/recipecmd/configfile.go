@@ -65,8 +65,10 @@ func (f *valuesFile) read(a *command.Invocation) (map[string]string, error) {
 		}
 		return nil, e
 	}
-	if valuefile.IsEnv(f.name, raw, f.Options) {
-		f.envText, err = userfile.Text(raw)
+
+	text, err := userfile.Text(raw)
+	if valuefile.IsEnv(f.name, text, f.Options) {
+		f.envText = text
 	}
 	return values, err
 }

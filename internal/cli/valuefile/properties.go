@@ -1,31 +1,17 @@
 package valuefile
 
 import (
-	"bytes"
 	"errors"
 	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf16"
-	"unicode/utf8"
 
 	"github.com/magiconair/properties"
 
 	"github.com/coord-kv/coord/internal/base/datafile"
 	"github.com/coord-kv/coord/internal/base/userfile"
 )
-
-// fromLatin1 converts a file that isn't Unicode to UTF-8. Java's resource bundles fall back to Latin-1 in the same way.
-func fromLatin1(raw []byte) []byte {
-	if utf8.Valid(raw) || bytes.IndexByte(raw, 0) >= 0 || bytes.HasPrefix(raw, []byte("\ufeff")) {
-		return raw
-	}
-	var text []byte
-	for _, c := range raw {
-		text = utf8.AppendRune(text, rune(c))
-	}
-	return text
-}
 
 const space = " \t\f"
 

@@ -40,8 +40,13 @@ func (e *ChoiceError) Error() string { return e.Why }
 
 // Read returns the values of a file by key.
 func Read(name string, raw []byte, o Options) (values map[string]string, err error) {
+	text, err := userfile.Text(raw)
+	if err != nil {
+		return nil, err
+	}
+
 	format := cmp.Or(o.Format, datafile.OtherFormat(name))
-	sections, err := parse(name, raw, format)
+	sections, err := parse(name, raw, text, format)
 	if err == nil {
 		values, err = choose(sections, o.Documents)
 	}
@@ -49,24 +54,22 @@ func Read(name string, raw []byte, o Options) (values map[string]string, err err
 	case format != "":
 		return values, err
 	case err != nil:
-		return nil, withLikelyFormat(err, name, raw)
+		return nil, withLikelyFormat(err, name, text)
 	}
-	return values, checkGuess(name, raw, values)
+	return values, checkGuess(name, text, values)
 }
 
 // IsEnv reports whether Read takes a file for .env, whose names are those of variables.
-func IsEnv(name string, raw []byte, o Options) bool {
-	text, _ := userfile.Text(raw) // Read reports the error
+func IsEnv(name, text string, o Options) bool {
 	format := cmp.Or(o.Format, datafile.OtherFormat(name))
 	return format == "env" || (format == "" && datafile.IsEnv(name, text))
 }
 
 // checkGuess refuses a file that has loaded, but was probably meant as something else.
-func checkGuess(name string, raw []byte, values map[string]string) error {
+func checkGuess(name, text string, values map[string]string) error {
 	if values["kvs"] != "" && values["header.revision"] != "" {
 		return errors.New("it looks like the output of etcdctl; load it with coord import, or add --format json to store it as it is")
 	}
-	text, _ := userfile.Text(raw)
 	dotted := slices.ContainsFunc(slices.Collect(maps.Keys(values)), func(key string) bool { return strings.Contains(key, ".") })
 	if !dotted || datafile.IsEnv(name, "") || !datafile.IsEnv(name, text) {
 		return nil
@@ -78,14 +81,7 @@ func checkGuess(name string, raw []byte, values map[string]string) error {
 	return nil
 }
 
-func parse(name string, raw []byte, format string) ([]datafile.Section, error) {
-	if format == "properties" {
-		raw = fromLatin1(raw)
-	}
-	text, err := userfile.Text(raw)
-	if err != nil {
-		return nil, err
-	}
+func parse(name string, raw []byte, text, format string) (_ []datafile.Section, err error) {
 	var only datafile.Section
 	switch {
 	case format == "properties":
@@ -94,7 +90,7 @@ func parse(name string, raw []byte, format string) ([]datafile.Section, error) {
 		only.Values, err = exportValues(raw)
 	case format == "toml":
 		only.Values, err = tomlValues(text)
-	case IsEnv(name, raw, Options{Format: format}):
+	case IsEnv(name, text, Options{Format: format}):
 		only.Values, err = envValues(text, raw)
 	case format != "":
 		return datafile.Sections("."+format, text)
@@ -145,11 +141,10 @@ var (
 
 // withLikelyFormat adds a proposal to the error of a file whose name says nothing, such as server.conf. The format isn't
 // guessed, because a="x" is valid in three of them, with two meanings.
-func withLikelyFormat(err error, name string, raw []byte) error {
+func withLikelyFormat(err error, name, text string) error {
 	if _, ok := err.(*userfile.Error); !ok || datafile.IsEnv(name, "") {
 		return err
 	}
-	text, _ := userfile.Text(fromLatin1(raw))
 	if extension := strings.ToLower(filepath.Ext(name)); strings.HasPrefix(extension, ".json") || extension == ".yaml" || extension == ".yml" {
 		return err
 	}

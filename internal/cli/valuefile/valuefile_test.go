@@ -46,7 +46,7 @@ func TestProperties(t *testing.T) {
 		"a=1\\\n\nb=2\n# c\\\nd=3\n":                           `a="1" b="2" d="3"`,
 		`a\ b\:c=\t\u00e9\ud83d\ude00\x\\u00e9`:                `a b:c="\té😀x\\u00e9"`,
 		"a=1\na=2\n":                                           `a="2"`,
-		"a=caf\xe9\r\n":                                        `a="café"`,
+		"a=1\r\nb=5 \x80\r\n":                                  "ERROR line 2: a character is neither UTF-8 nor UTF-16; save the file as UTF-8",
 		"\ufeffa=café\r\n":                                     `a="café"`,
 		"\xff\xfea\x00=\x00\xe9\x00":                           `a="é"`,
 		"a=1\n# rule\n#---\nb=2\n#----\nc=3\n #---\nd=4\n#---": `a="1" b="2" c="3" d="4"`,

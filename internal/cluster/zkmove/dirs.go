@@ -1,7 +1,6 @@
 package zkmove
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -12,6 +11,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"github.com/coord-kv/coord/internal/base/userfile"
 )
@@ -79,6 +81,9 @@ func readConfig(name string) (data, logs string, err error) {
 	if values["dataDir"] == "" {
 		return "", "", &Error{name, -1, "it isn't a zoo.cfg with a line dataDir=", nameSource}
 	}
+	if strings.ContainsRune(values["dataDir"]+values["dataLogDir"], '\ufffd') {
+		return "", "", &Error{name, -1, "its dataDir or dataLogDir isn't UTF-8", `write such a character as an escape, such as \u00e9`}
+	}
 	if data, err = resolve(name, values["dataDir"]); err == nil && values["dataLogDir"] != "" {
 		logs, err = resolve(name, values["dataLogDir"])
 	}
@@ -90,9 +95,16 @@ func readProperties(name string) (map[string]string, error) {
 	if err != nil && !errors.Is(err, userfile.ErrTooLarge) {
 		return nil, unreadable(name, err)
 	}
-	text, err := userfile.Text(raw)
-	if err != nil { // a comment may be in Latin-1, which is the encoding of Java's properties
-		text, _ = userfile.Text(bytes.ToValidUTF8(raw, []byte("?")))
+
+	// Java's properties are Latin-1, and a running ZooKeeper's file mustn't be refused for a comment.
+	// So invalid bytes become U+FFFD here, and readConfig refuses a path that has one.
+	var text string
+	lenient := transform.Chain(unicode.BOMOverride(transform.Nop), unicode.UTF8.NewDecoder())
+	if raw, _, err = transform.Bytes(lenient, raw); err == nil {
+		text, err = userfile.Text(raw)
+	}
+	if err != nil {
+		return nil, &Error{name, -1, err.Error(), nameSource}
 	}
 	return properties(text), nil
 }

@@ -32,7 +32,9 @@ func TestLocate(t *testing.T) {
 		{config: "dataDir=twice", fails: "may be"},
 		{config: "dataDir=data\ndataLogDir=missing", fails: `"missing" exists neither`},
 		{config: "", fails: "dataDir="},
-		{config: "\x00\x01", fails: "dataDir="},
+		{config: "\x00\x01", fails: "zero byte"},
+		{config: "dataDir=/caf\xe9", fails: "isn't UTF-8"},
+		{config: "\ufeff# caf\xe9\ndataDir=data", snapshots: data, logs: data},
 	} {
 		if c.source == "" {
 			c.source = config

@@ -131,8 +131,8 @@ func (d Dirs) startedBy(pid string, args []string) bool {
 	}
 	data := args[main+2] // after a port
 	if data == "" {
-		config, _ := os.ReadFile(pathIn(pid, args[main+1]))
-		data = properties(strings.ReplaceAll(string(config), "\r", ""))["dataDir"]
+		config, _ := readProperties(pathIn(pid, args[main+1])) // the process may be another user's
+		data = config["dataDir"]
 	}
 	return data != "" && sameFile(pathIn(pid, data)+"/"+versionDir, d.Snapshots)
 }
