@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+	"golang.org/x/term"
 )
 
 // Process is a running program. It is safe for concurrent use.
@@ -58,7 +59,7 @@ func Start(c Command) (*Process, error) {
 		p.warn = func(string, ...any) {}
 	}
 	in, isFile := c.Stdin.(*os.File)
-	together := isFile && p.terminal == nil && keepsOrphans && isTerminal(in)
+	together := isFile && p.terminal == nil && keepsOrphans && term.IsTerminal(int(in.Fd()))
 	p.foreground, p.together = p.terminal != nil, together
 	if !p.foreground && !together {
 		p.terminal = controllingTerminal()

@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+	"golang.org/x/term"
 )
 
 // terminal is the controlling terminal of this process.
@@ -20,7 +21,7 @@ type terminal struct{ fd int }
 func terminalOf(in io.Reader, out io.Writer) *terminal {
 	i, ok := in.(*os.File)
 	o, also := out.(*os.File)
-	if !ok || !also || !isTerminal(o) || !isTerminal(i) {
+	if !ok || !also || !term.IsTerminal(int(o.Fd())) || !term.IsTerminal(int(i.Fd())) {
 		return nil
 	}
 	t := &terminal{int(i.Fd())}
@@ -38,11 +39,6 @@ var controllingTerminal = sync.OnceValue(func() *terminal {
 	}
 	return &terminal{fd}
 })
-
-func isTerminal(f *os.File) bool {
-	_, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
-	return err == nil
-}
 
 // front returns the process group in the foreground, or 0 if it is unknown.
 func (t *terminal) front() int {

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -9,6 +8,8 @@ import (
 	"sync"
 	"time"
 	"unicode"
+
+	"golang.org/x/term"
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/base/phrase"
@@ -74,7 +75,12 @@ func newProgressLine(w io.Writer) *progressLine {
 	if !IsTerminal(w) {
 		return nil
 	}
-	return &progressLine{w: w, width: func() int { return cmp.Or(terminalWidth(w.(*os.File)), 80) }}
+	return &progressLine{w: w, width: func() int {
+		if width, _, err := term.GetSize(int(w.(*os.File).Fd())); err == nil && width > 0 {
+			return width
+		}
+		return 80
+	}}
 }
 
 func (p *progressLine) set(format string, args ...any) {

@@ -40,12 +40,3 @@ func lockDir(dir string) (*os.File, error) {
 	}
 	return f, err
 }
-
-// terminalWidth returns the number of columns, or 0 if it is unknown.
-func terminalWidth(f *os.File) int {
-	size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
-	if err != nil {
-		return 0
-	}
-	return int(size.Col)
-}

@@ -33,12 +33,3 @@ func lockDir(dir string) (*os.File, error) {
 	}
 	return f, err
 }
-
-// terminalWidth returns the number of columns, or 0 if it is unknown.
-func terminalWidth(f *os.File) int {
-	var info windows.ConsoleScreenBufferInfo
-	if windows.GetConsoleScreenBufferInfo(windows.Handle(f.Fd()), &info) != nil {
-		return 0
-	}
-	return int(info.Window.Right-info.Window.Left) + 1
-}
