@@ -21,7 +21,6 @@ import (
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/protocol/rulekey"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/watch"
 )
@@ -332,25 +331,6 @@ func TestTeamsSpareRunningTeam(t *testing.T) {
 		"gets no sessions limit, because it already uses 501; choose one: coord accounts set shop --sessions 1503",
 		"already has 2 nodes with 1.1 MiB; choose one: coord quotas set /counters/shop- --prefix --hard-count 10000 --hard-bytes 3MiB")
 	as(t, token, "counters add shop-new 1")
-}
-
-func TestTeamsAtOldStateVersions(t *testing.T) {
-	at := func(version uint32) {
-		t.Setenv("COORD_TOKEN", "")
-		url, _ := serveMember(t, watch.Limits{}, func(c *member.Config) { c.Replica.MaxLevel = version })
-		secure(t, url)
-	}
-
-	at(stateversion.AccountLimits - 1)
-	expectParts(t, "teams add shop", 4, "need state version 10")
-	if got := outputOf(t, "accounts ls -o raw"); got != "ops" {
-		t.Errorf("after the refusal, the accounts are %q, want only ops", got)
-	}
-
-	at(stateversion.PrefixQuotas - 1)
-	r := expectParts(t, "teams add shop", 0, "after the upgrade, run this again: coord teams add shop")
-	as(t, strings.TrimSpace(r.out), "queues push shop-jobs a")
-	expectParts(t, "teams rm shop -y", 0, "the team shop is removed")
 }
 
 func TestTeamsWarnOfMaxData(t *testing.T) {

@@ -32,16 +32,13 @@ made up for it.`,
 			"  coord accounts set shop --sessions 1000 --results 16MiB --connections 500 --byte-rate 2MiB",
 		Args: positional("name of the account"),
 		RunE: g.Asks(func(ctx context.Context, a *command.Invocation, args []string) error {
-			onlyRate, hasRate := in == spec.AccountLimits{}, a.Cmd.Flags().Changed("rate")
-			in.AccountName = accountName(args[0])
-			switch {
-			case onlyRate && !hasRate:
-				return command.UsageError(a.Cmd, errors.New("--rate is required, or --sessions, --results, --connections or --byte-rate"))
-			case onlyRate:
-				return setRate(ctx, a, &spec.AccountSettings{AccountName: in.AccountName, Rate: new(int64(rate))})
-			case hasRate:
+			if a.Cmd.Flags().Changed("rate") {
 				in.Rate = new(int64(rate))
 			}
+			if in == (spec.AccountLimits{}) {
+				return command.UsageError(a.Cmd, errors.New("--rate is required, or --sessions, --results, --connections or --byte-rate"))
+			}
+			in.AccountName = accountName(args[0])
 
 			account, answer, err := coord.Ask(ctx, a.Client, spec.LimitAccount, &in)
 			if err != nil {
@@ -57,21 +54,6 @@ made up for it.`,
 	command.OptionalSizeVar(c.Flags(), &in.ByteRate, "byte-rate", "bytes a second in writes above 16 KiB at each member, such as 2MiB; 0 for no limit")
 	command.ParamFlags(c, &in)
 	return g.WithFlags(c)
-}
-
-// setRate also works before the state version of the other limits.
-func setRate(ctx context.Context, a *command.Invocation, in *spec.AccountSettings) error {
-	var answer *coord.Answer
-	account, err := readAccount(ctx, a, in.AccountName) // a misspelt name must not create an account
-	if err == nil {
-		account, answer, err = coord.Ask(ctx, a.Client, spec.PutAccount, in)
-	}
-	if err != nil {
-		return adminFailed(err, listAccountsCommand, "set the rate of %q", in.Account)
-	}
-
-	a.Shown(answer.Body, describeRate(*account))
-	return noteUse(a, raiseToBusiest(ctx, a, *account), *account)
 }
 
 func describeRate(x spec.Account) string {

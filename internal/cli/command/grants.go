@@ -22,7 +22,7 @@ type ScriptLock struct {
 // if the script has unset the variables.
 func ScriptLocks() (locks []ScriptLock) {
 	list := os.Getenv("COORD_SESSION_LOCKS")
-	if list == "" { // the script has unset it
+	if list == "" { // the script has unset it, or has passed on only the other variables
 		return []ScriptLock{{Name: os.Getenv("COORD_LOCK"), Token: os.Getenv("COORD_FENCING_TOKEN")}}
 	}
 
@@ -40,7 +40,7 @@ func ScriptLocks() (locks []ScriptLock) {
 // lack a broken lock, and include the locks of parallel jobs.
 type Grants struct {
 	Session, Endpoints string
-	Cluster            uint64 `json:",omitempty"`
+	Cluster            uint64 `json:",omitempty"` // 0 if it is unknown
 	SecretFile         string `json:",omitempty"` // the command itself doesn't know it, so its program adds it
 	Locks              []ScriptLock
 }

@@ -87,7 +87,7 @@ func export(ctx context.Context, a *command.Invocation, args []string, in *spec.
 
 func fetchFile(ctx context.Context, a *command.Invocation, in *spec.Export) (text []byte, err error) {
 	if in.At == "" {
-		in.PrefixQuotas = treefile.MayHavePrefixes(in.Path)
+		in.PrefixQuotas = true
 		return download(ctx, a, exportRequest(a, in), in.Path)
 	}
 
