@@ -118,6 +118,6 @@ func TestRunningServerIsRefused(t *testing.T) {
 	m, _ := importSample(t, Options{})
 	_, _, err := Export(t.Context(), m, s.Dirs, ExportOptions{Force: true, Replace: true})
 	expectError(t, err, "is running")
-	_, _, err = Import(t.Context(), configuredSample(t, answering(t, "Zookeeper version: 3.9.5-coord-0.4\nMode: leader\n")).Dirs, Options{})
+	_, _, err = Import(t.Context(), configuredSample(t, answering(t, "Zookeeper version: 3.9.5-coord-0.11\nMode: leader\n")).Dirs, Options{})
 	expectError(t, err, "")
 }

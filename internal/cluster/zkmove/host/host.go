@@ -74,7 +74,8 @@ func (h *Host) createWork() error {
 	return nil
 }
 
-// saved is the backup of the last export.
+// saved is the backup of the last export. Its name is a stored format: a move by release 0.5 has
+// left this file, and no record.
 func (h *Host) saved() string { return h.work("exported.backup") }
 
 // stamped returns a new name in Work.

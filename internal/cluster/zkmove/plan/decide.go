@@ -272,7 +272,8 @@ func (d *decider) overlookEarlierMoves() {
 	}
 }
 
-// inferPlan finds the plan of servers that have none: they were never moved, or by hand.
+// inferPlan finds the plan of servers that have none: they were never moved, or by hand, or have
+// the stored files of a move by release 0.5.
 func (d *decider) inferPlan() *Decision {
 	if d.stored.Ballot != 0 {
 		return nil
@@ -385,7 +386,8 @@ func (d *decider) doAfter(first Action, firstOn Set, a Action, on Set) *Decision
 func (d *decider) newest(service Side) (Set, error) {
 	files := func(r *Report) *zkmove.Extent { return r.service(service).Files }
 	counted := d.frozen(service) & d.where(func(r *Report) bool { return files(r) != nil })
-	// A volume that was missing for a while may have the cluster of an earlier move, and one by hand has left no origin.
+	// A volume that was missing for a while may have the cluster of an earlier move. Not every move
+	// has left an origin.
 	for i := range counted.all() {
 		id := files(&d.reports[i]).Cluster
 		same := counted & d.where(func(r *Report) bool { return files(r) != nil && files(r).Cluster == id })

@@ -27,7 +27,7 @@ var (
 	seeds     = flag.Uint64("seeds", 2000, "number of seeds of TestRandomOrders")
 )
 
-// beginnings returns new servers, and those that the script of release 0.5 has left.
+// beginnings returns new servers, and those with the stored files of a move by release 0.5.
 func beginnings() map[string]state {
 	with := func(each func(i int, m *machine)) (s state) {
 		for i := range s.m {
