@@ -45,7 +45,7 @@ func TestTeamSeesOnlyItsOwnLimits(t *testing.T) {
 	other := outputOf(t, "accounts add other")
 	outputOf(t, "accounts set shop --sessions 1 --rate 50")
 	if got := outputOf(t, "accounts ls"); !strings.Contains(got, "\nshop   no     50    first   0 of 1") {
-		t.Errorf("accounts ls: got %q, want the use behind the columns of earlier releases", got)
+		t.Errorf("accounts ls: got %q, want the use after the tokens", got)
 	}
 
 	t.Setenv("COORD_TOKEN", shop)

@@ -311,7 +311,7 @@ func TestWatchShowsEachChange(t *testing.T) {
 	}
 }
 
-// TestTemplateWithoutLists: a template of release 0.7 gets no JSON for keys such as hosts[0].
+// TestTemplateWithoutLists: a template without parseJSON gets no JSON for keys such as hosts[0].
 func TestTemplateWithoutLists(t *testing.T) {
 	testenv.NeedProcesses(t)
 	t.Setenv("COORD_ENDPOINTS", startMember(t))

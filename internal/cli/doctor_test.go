@@ -2,12 +2,8 @@ package cli
 
 import (
 	"cmp"
-	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"fmt"
 	"io"
-	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
@@ -59,15 +55,6 @@ func (d *drill) writeWithKeys(n int) {
 	for range n {
 		d.must("coord counters add keyed 1") // the command sends a key
 	}
-}
-
-var commonName, organization = []int{2, 5, 4, 3}, []int{2, 5, 4, 10}
-
-// connectAs sends a request with a verified certificate that has this subject.
-func (d *drill) connectAs(subject ...pkix.AttributeTypeAndValue) {
-	r, chain := httptest.NewRequest("GET", "https://localhost/v1/whoami", nil), []*x509.Certificate{{Subject: pkix.Name{Names: subject}}}
-	r.TLS = &tls.ConnectionState{PeerCertificates: chain, VerifiedChains: [][]*x509.Certificate{chain}}
-	d.nodes[0].server.Handler().ServeHTTP(httptest.NewRecorder(), r)
 }
 
 func (d *drill) zooKeeperSession(metadata []byte) op.SessionID {

@@ -124,6 +124,7 @@ var guesses = []guess{
 	{top, "validate", "check-config FILE", ""},
 	{top, "start, run", "dev", ""},
 	{top, "server, agent", "serve", ""},
+	{"config", "explain", "", "coord contexts explain shows the settings of this command line tool"},
 	{top, "select", "contexts use NAME", "applications share a cluster by using different subtrees"},
 	{"backup", "save, create", "", "coord backup FILE saves a backup"},
 	{"backup", "restore", "", "use coord restore FILE"},
@@ -185,7 +186,8 @@ var guesses = []guess{
 	{"services register", "-name", "", "the name is an argument: coord services register NAME --port PORT"},
 	{"services register", anyArgument, "", "put -- before a program; an address goes into --address HOST --port PORT"},
 	{"quotas set", "-max-bytes, -bytes", "--hard-bytes SIZE", ""},
-	{"dev, serve", "-p, -bind, -client, -listen-client-urls", "--listen HOST:PORT", ""},
+	{"dev, serve", "-data", "--data-dir DIR", ""},
+	{"dev, serve", "-p, -port, -bind, -client, -listen-client-urls", "--listen HOST:PORT", ""},
 
 	// Global flags.
 	{top, "-version", "", "use coord version"},

@@ -49,9 +49,8 @@ func (s lockScript) failToRelease(name string, flags ...string) {
 	}
 }
 
-// TestNextLockOfScript has the scripts of each release. Once their session has ended, those of 0.6
-// expect no new one, those of 0.7 always, and those of 0.8 (without a number) unless a lock is
-// lost. Where they differ, no script may go on without a lock on which it still relies.
+// TestNextLockOfScript: after its session has ended, a script gets a new one, unless it would then
+// go on without a lock on which it still relies.
 func TestNextLockOfScript(t *testing.T) {
 	t.Setenv("COORD_ENDPOINTS", startMember(t))
 	t.Setenv("COORD_TIMEOUT", slowest.String())
@@ -65,77 +64,77 @@ func TestNextLockOfScript(t *testing.T) {
 		again   []string // unless nil, the next lock is a, with these flags
 		refusal string   // part of the message; "" if the next lock gets a new session
 	}{
-		{name: "0.6: loop that unsets the session", before: func(s lockScript, a, _ string) {
+		{name: "loop that unsets the session", before: func(s lockScript, a, _ string) {
 			s.acquire(a)
 			s.loseSession()
 			s.Setenv("COORD_SESSION", "")
 		}},
-		{name: "0.6: session of the user", again: []string{}, refusal: "session_expired", before: func(s lockScript, a, _ string) {
+		{name: "session of the user", again: []string{}, refusal: "session_expired", before: func(s lockScript, a, _ string) {
 			s.acquire(a)
 			s.Setenv("COORD_LOCK_SESSION", "")
 			s.loseSession()
 			s.failToRelease(a)
 		}},
-		{name: "0.6: second slot after a lost one", again: []string{"--limit", "2"}, refusal: "was lost", before: func(s lockScript, a, _ string) {
+		{name: "second slot after a lost one", again: []string{"--limit", "2"}, refusal: "was lost", before: func(s lockScript, a, _ string) {
 			s.acquire(a, "--limit", "2")
 			s.loseSession()
 		}},
-		{name: "0.6: inner loop under a lost lock", again: []string{}, refusal: "was lost", before: func(s lockScript, a, b string) {
+		{name: "inner loop under a lost lock", again: []string{}, refusal: "was lost", before: func(s lockScript, a, b string) {
 			s.acquire(b)
 			s.acquire(a)
 			s.loseSession()
 			s.failToRelease(a)
 		}},
-		{name: "0.6: one of two lost slots released", refusal: "was lost", before: func(s lockScript, a, _ string) {
+		{name: "one of two lost slots released", refusal: "was lost", before: func(s lockScript, a, _ string) {
 			s.acquire(a, "--limit", "2")
 			token := s.acquire(a, "--limit", "2")
 			s.loseSession()
 			s.failToRelease(a)
 			s.failToRelease(a, "--token", token)
 		}},
-		{name: "0.6: release of another grant", refusal: "was lost", before: func(s lockScript, a, _ string) {
+		{name: "release of another grant", refusal: "was lost", before: func(s lockScript, a, _ string) {
 			s.acquire(a)
 			s.loseSession()
 			s.failToRelease(a, "--token", "1")
 		}},
-		{name: "0.6: shared after a lost exclusive lock", again: []string{"--shared"}, refusal: "was lost", before: func(s lockScript, a, _ string) {
+		{name: "shared after a lost exclusive lock", again: []string{"--shared"}, refusal: "was lost", before: func(s lockScript, a, _ string) {
 			s.acquire(a)
 			s.loseSession()
 		}},
-		{name: "0.7: loop that lets its shared lock expire", again: []string{"--shared"}, before: func(s lockScript, a, _ string) {
+		{name: "loop that lets its shared lock expire", again: []string{"--shared"}, before: func(s lockScript, a, _ string) {
 			s.acquire(a, "--shared")
 			s.loseSession()
 		}},
-		{name: "0.7: late release", before: func(s lockScript, a, b string) {
+		{name: "late release", before: func(s lockScript, a, b string) {
 			token := s.acquire(a, "--limit", "2")
 			s.acquire(b)
 			s.loseSession()
 			s.failToRelease(b)
 			s.failToRelease(a, "--token", token)
 		}},
-		{name: "0.7: late release without the list", before: func(s lockScript, a, _ string) {
+		{name: "late release without the list", before: func(s lockScript, a, _ string) {
 			s.acquire(a)
 			s.Setenv("COORD_SESSION_LOCKS", "")
 			s.loseSession()
 			s.failToRelease(a)
 		}},
-		{name: "0.7: release during an outage", before: func(s lockScript, a, _ string) {
+		{name: "release during an outage", before: func(s lockScript, a, _ string) {
 			s.acquire(a)
 			s.failToRelease(a, "--timeout", "1ns")
 			s.loseSession()
 		}},
-		{name: "0.7: release of a broken lock", before: func(s lockScript, a, b string) {
+		{name: "release of a broken lock", before: func(s lockScript, a, b string) {
 			s.acquire(a)
 			s.acquire(b)
 			s.must("locks", "break", a, "-y")
 			s.failToRelease(a)
 			s.release(b)
 		}},
-		{name: "0.7: loop that lets its lock expire", again: []string{}, before: func(s lockScript, a, _ string) {
+		{name: "loop that lets its lock expire", again: []string{}, before: func(s lockScript, a, _ string) {
 			s.acquire(a)
 			s.loseSession()
 		}},
-		{name: "0.7: lost, acquired again and released", before: func(s lockScript, a, _ string) {
+		{name: "lost, acquired again and released", before: func(s lockScript, a, _ string) {
 			s.acquire(a)
 			s.loseSession()
 			s.acquire(a)

@@ -28,7 +28,7 @@ A typo in PAGE is forgiven. Other words are a search, which may be a whole quest
 that match best, and exits with 3. The search leaves out the changelog. Put -- before a question that has a flag.
 
 For a browser, with pictures and a search, the packages install the manual as /usr/share/doc/coord/manual/index.html.`,
-		Example: "  coord manual\n  coord manual locks | less\n  coord manual runbooks CoordNoLeader\n  coord manual errors stale_token\n  coord manual changelog 0.9\n  coord manual how do I restore a backup",
+		Example: "  coord manual\n  coord manual locks | less\n  coord manual runbooks CoordNoLeader\n  coord manual errors stale_token\n  coord manual changelog 0.11\n  coord manual how do I restore a backup",
 		RunE: func(_ *cobra.Command, args []string) error {
 			text, err := readManual(args)
 			if err != nil {
@@ -103,7 +103,7 @@ func (p place) text() string {
 
 const changelogPage = "changelog"
 
-// releaseNumber matches 0.9, v0.9 and 0.9.0, which the changelog all calls 0.9, and 0.9.1.
+// releaseNumber matches 1.2, v1.2 and 1.2.0, which the changelog all calls 1.2, and 1.2.1.
 var releaseNumber = regexp.MustCompile(`^v?(\d+\.\d+(?:\.[1-9]\d*)?)(?:\.0)?$`)
 
 // cutRelease narrows the changelog to the release that the first word names, if it names one. The

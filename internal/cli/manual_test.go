@@ -35,7 +35,7 @@ func withoutMarks(page string) string {
 	return strings.TrimSpace(testMark.ReplaceAllString(generatorMark.ReplaceAllString(page, ""), "$1"))
 }
 
-// TestManualArguments: a section can be named as messages, alerts, links and earlier releases name it.
+// TestManualArguments: a section can be named as messages, alerts and links name it.
 func TestManualArguments(t *testing.T) {
 	for _, c := range []struct{ args, first string }{
 		{strings.TrimPrefix(strings.Trim(manual.Ref("docs/errors.md#exit-codes"), "`"), "coord manual "), "## Exit codes"},
@@ -72,7 +72,7 @@ func TestManualTitles(t *testing.T) {
 		"semaphore":                             "locks",
 		"locks-rules":                           "lock-rules",
 		"services":                              "discovery",
-		"guarantees.html?highlight=x#transfers": "lock-rules transfers",
+		"lock-rules.html?highlight=x#transfers": "lock-rules transfers",
 		"queue":                                 "queues",
 		"session":                               "sessions",
 		"watch":                                 "staying-current", // another title has this word
@@ -163,14 +163,12 @@ func TestManualSearch(t *testing.T) {
 // TestManualChangelog: the changelog is a page whose sections are releases. It isn't searched.
 func TestManualChangelog(t *testing.T) {
 	for args, first := range map[string]string{
-		"changelog":                             "# Changelog\n",
-		"../CHANGELOG.md":                       "# Changelog\n",
-		"changelog 0.9":                         "## 0.9 (",
-		"changelog v0.9.0":                      "## 0.9 (",
-		"changelog 0.1":                         "## 0.1 (",
-		"changelog 0.10":                        "## 0.10 (",
-		"CHANGELOG.md#09-commit-9ef1ccb2":       "## 0.9 (",
-		"changelog 0.2 What you may have to do": "### What you may have to do\n",
+		"changelog":                              "# Changelog\n",
+		"../CHANGELOG.md":                        "# Changelog\n",
+		"changelog 0.11":                         "## 0.11 (",
+		"changelog v0.11.0":                      "## 0.11 (",
+		"CHANGELOG.md#011-commit-03dc86f3":       "## 0.11 (",
+		"changelog 0.11 What you may have to do": "### What you may have to do\n",
 	} {
 		got, err := readManual(strings.Fields(args))
 		if !strings.HasPrefix(got, first) {
@@ -178,8 +176,8 @@ func TestManualChangelog(t *testing.T) {
 		}
 	}
 
-	if r := execute(t.Context(), "", "manual", "changelog", "0.9.99"); r.code != 3 {
-		t.Errorf("coord manual changelog 0.9.99 exits with %d; want 3", r.code)
+	if r := execute(t.Context(), "", "manual", "changelog", "0.11.99"); r.code != 3 {
+		t.Errorf("coord manual changelog 0.11.99 exits with %d; want 3", r.code)
 	}
 	if r := execute(t.Context(), "", "manual"); !strings.Contains(r.out, "\n  changelog ") {
 		t.Errorf("coord manual doesn't list the changelog:\n%s", r.out)

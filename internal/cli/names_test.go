@@ -97,7 +97,7 @@ func TestSuggestNoun(t *testing.T) {
 	}
 }
 
-// TestServeHelp: the options are in groups, from the common ones to the one that may lose data, and without their old names.
+// TestServeHelp: the options are in groups, from the common ones to the one that may lose data.
 func TestServeHelp(t *testing.T) {
 	help := execute(t.Context(), "", "serve", "--help").out
 	rest := help
@@ -107,8 +107,5 @@ func TestServeHelp(t *testing.T) {
 		if !found {
 			t.Fatalf("coord serve --help lacks %q, or has it too early:\n%s", want, help)
 		}
-	}
-	if strings.Contains(help, "--history-size") {
-		t.Errorf("coord serve --help shows the old name --history-size:\n%s", help)
 	}
 }

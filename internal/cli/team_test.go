@@ -52,7 +52,7 @@ func TestScenariosAsTeam(t *testing.T) {
 				line, stdin, _ := strings.Cut(d.Input, "\n")
 				t.Setenv("COORD_TOKEN", shop)
 				switch {
-				case d.Cmd == "env", strings.HasPrefix(line, "context "), strings.HasPrefix(line, "config explain"):
+				case d.Cmd == "env", strings.HasPrefix(line, "context "), strings.HasPrefix(line, "contexts explain"):
 					return // these are about the command's own settings
 				case strings.HasPrefix(line, "limits "):
 					t.Setenv("COORD_TOKEN", ops)

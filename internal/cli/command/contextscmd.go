@@ -42,7 +42,7 @@ The credentials of 2, 4, 5 and 6 go only to their own endpoints. If --context na
 would use without it, the variables of endpoints, credentials and TLS are ignored, with a warning. A COORD_CONTEXT that
 the program of 4 sets wins over 4. Variables that contradict each other are an error, unless a flag decides.`,
 	})
-	c.AddCommand(contextLs(g), contextAdd(g), contextUse(), contextRm(), Explain(g))
+	c.AddCommand(contextLs(g), contextAdd(g), contextUse(), contextRm(), contextExplain(g))
 	return c
 }
 

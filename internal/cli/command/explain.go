@@ -11,8 +11,8 @@ import (
 	"github.com/coord-kv/coord/internal/server/config"
 )
 
-// Explain returns the command that shows the global flags and where their values come from.
-func Explain(g *Globals) *cobra.Command {
+// contextExplain returns the command that shows the global flags and where their values come from.
+func contextExplain(g *Globals) *cobra.Command {
 	return g.WithFlags(&cobra.Command{
 		Use:   "explain",
 		Short: "Show the settings of this command line tool, and where each comes from",
