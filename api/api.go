@@ -16,7 +16,7 @@
 //
 // The way of a request. In reading order:
 //
-//	api            the settings, and the interface Backend
+//	api            the settings
 //	server         starts and stops; conns and headersize have limits, and status keeps the recent status
 //	routes         the table of all routes; route is one row, and handle has a function for each kind
 //	call           one request, from its admission to its response
@@ -47,51 +47,15 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/access"
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/internal/protocol/budget"
-	"github.com/coord-kv/coord/internal/protocol/health"
-	"github.com/coord-kv/coord/internal/protocol/history"
 	"github.com/coord-kv/coord/internal/protocol/platform"
-	"github.com/coord-kv/coord/op"
 )
 
-// Backend is the member. Its methods may be called concurrently.
-type Backend interface {
-	// The methods that all front ends need: View, ViewNow, ViewLater, Watch, DoLater, Drive, KeepAliveLater and FollowSession.
-	frontend.Backend
-
-	// Do returns once the request is decided and this member has applied it, so that the client can read its own write here.
-	// If ctx ends first, the request may still take effect, and Result.Err has the outcome unknown. The Backend sets the Tag.
-	Do(ctx context.Context, r *op.Request) *op.Result
-	// KeepAlive keeps a session alive and returns once the leader has confirmed that. The session then lives at least for the
-	// returned timeout from the time of the call.
-	KeepAlive(ctx context.Context, id op.SessionID) (timeout time.Duration, err error)
-	// TimeLeft returns the time until the leader expires the session if no keep-alive arrives.
-	TimeLeft(ctx context.Context, id op.SessionID) (time.Duration, error)
-	// Status returns what the member knows about itself. It is called a few times a second, and by probes.
-	Status() op.Status
-
-	// KeepAliveNow is KeepAlive without the wait for a tick, which would limit a client to a few grants a second.
-	KeepAliveNow(ctx context.Context, id op.SessionID) (time.Duration, error)
-	// Survey fetches the conditions of the other members.
-	Survey(ctx context.Context) (reported map[uint64][]op.MemberCondition, silent []uint64)
-	// MayStop decides whether it is the member's turn to stop.
-	MayStop(health.StopRequest) health.StopVerdict
-	// Journal returns nil if the member has none.
-	Journal() history.Journal
-	// FurtherJournal asks the other members about their journals.
-	FurtherJournal(ctx context.Context, path string, recursive bool) (member string, horizon history.Moment)
-	// WriteBackup writes a backup of a state that View has just returned.
-	WriteBackup(w io.Writer, v *fsm.View) error
-	// TransferTo makes the named member the leader, and waits until it leads.
-	TransferTo(ctx context.Context, name string) error
-	// Upgrade raises the state to the newest version that this member supports, and waits until that is done. If connected
-	// members don't support that version, it returns their names and changes nothing.
-	Upgrade(ctx context.Context) (older []string, err error)
-}
+// Backend is the member.
+type Backend = frontend.Backend
 
 // Config configures a Server. Only Backend and Name are required.
 type Config struct {
@@ -145,7 +109,7 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	c.Logger, c.Limits = cmp.Or(c.Logger, slog.New(slog.DiscardHandler)), c.Limits.withDefaults()
+	c.Logger, c.Limits = cmp.Or(c.Logger, slog.New(slog.DiscardHandler)), withDefaultLimits(c.Limits)
 	if c.Now == nil {
 		c.Now = time.Now
 	}
@@ -157,7 +121,7 @@ func (c Config) withDefaults() Config {
 
 // Limits limit what clients can use of a member; [frontend.Limits] describes the fields. A zero field stands for the default in
 // DefaultLimits.
-type Limits frontend.Limits
+type Limits = frontend.Limits
 
 // DefaultLimits returns the defaults.
 func DefaultLimits() Limits {
@@ -170,7 +134,7 @@ func DefaultLimits() Limits {
 	}
 }
 
-func (l Limits) withDefaults() Limits {
+func withDefaultLimits(l Limits) Limits {
 	d := DefaultLimits()
 	l.Conns = cmp.Or(l.Conns, d.Conns)
 	l.Requests = cmp.Or(l.Requests, d.Requests)

@@ -76,17 +76,10 @@ func (c *call) showHealth(in *spec.HealthWait) error {
 }
 
 // Setting is an option of the member with the value in effect.
-type Setting struct {
-	Name  string `json:"name"`
-	Value string `json:"value"` // as in a configuration file, without secrets
-	From  string `json:"from"`  // where the value was set: file:line, a flag, an environment variable, or default
-}
+type Setting = spec.Setting
 
 func (c *call) showSettings(*spec.None) error {
-	out := spec.Settings{Member: c.s.name, Settings: []spec.Setting{}}
-	for _, x := range c.s.settings {
-		out.Settings = append(out.Settings, spec.Setting(x))
-	}
+	out := spec.Settings{Member: c.s.name, Settings: append([]Setting{}, c.s.settings...)} // not null
 	c.respondJSON(spec.ShowSettings.Status, out)
 	return nil
 }

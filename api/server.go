@@ -101,7 +101,7 @@ func New(c Config) (*Server, error) {
 	s.ws = ws.New(ws.Config{
 		Backend: s.backend, Name: s.name, Status: s.lastStatus, Leader: s.leaderName, Frontend: s.frontend, Metrics: s.metrics,
 		Guard: s.guard, Log: s.log, Now: s.now, Endpoints: c.Endpoints, Messages: newMessages(routes),
-		Limits: frontend.Limits(s.limits),
+		Limits: s.limits,
 	})
 	return s, nil
 }

@@ -12,6 +12,11 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
+// emptyMember is a member without data.
+type emptyMember struct{ frontend.Backend }
+
+func (emptyMember) StateMemory() int64 { return 0 }
+
 func TestCheckFailover(t *testing.T) {
 	for _, test := range []struct {
 		voters, conns int
@@ -20,7 +25,7 @@ func TestCheckFailover(t *testing.T) {
 		{1, 99, "<nil>"}, {3, 65, "<nil>"}, {5, 58, "<nil>"},
 		{3, 67, "more than 66 % of the possible connections (option max-connections)"}, {5, 61, "more than 60 %"},
 	} {
-		f := frontend.New(frontend.Config{Conns: 50, Budget: budget.Of(1 << 30)})
+		f := frontend.New(frontend.Config{Backend: emptyMember{}, Conns: 50, Budget: budget.Of(1 << 30)})
 		for i := range test.conns {
 			f.Conns.TryTake(frontend.ClientAt(netip.AddrFrom4([4]byte{192, 0, 2, byte(i)})), 1)
 		}

@@ -17,7 +17,6 @@ import (
 	"github.com/coord-kv/coord/internal/base/datafile"
 	"github.com/coord-kv/coord/internal/base/kerberos"
 	"github.com/coord-kv/coord/internal/base/userfile"
-	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/front/zk"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/server/config"
@@ -81,7 +80,7 @@ func (p *zooKeeperPort) isBound() bool { return p.plain != nil || p.secure != ni
 // attach makes the server. It shares the pools, the guard and the metrics of the HTTP front end.
 func (p *zooKeeperPort) attach(m zk.Member, spec Member, o *config.Config, c api.Config) {
 	cfg := zk.Config{
-		Options: p.options.Options, Member: m, Guard: c.Guard, Metrics: c.Metrics, Limits: frontend.Limits(c.Limits),
+		Options: p.options.Options, Member: m, Guard: c.Guard, Metrics: c.Metrics, Limits: c.Limits,
 		Log: c.Logger, Conditions: spec.conditions, Name: c.Name, Version: c.Version,
 		Settings: zk.Settings{
 			Port: portOf(p.plain, p.address), SecurePort: portOf(p.secure, p.options.TLSListen), DataDir: spec.Dir, Tick: o.Tick, MaxFiles: openFiles(),

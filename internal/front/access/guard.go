@@ -32,17 +32,9 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// Member is what a Guard needs of a member. api.Backend describes the methods.
-type Member interface {
-	Do(ctx context.Context, r *op.Request) *op.Result
-	View(ctx context.Context, o op.ReadOptions) (*fsm.View, op.ReadInfo, error)
-	ViewNow(o op.ReadOptions) (v *fsm.View, info op.ReadInfo, err error, ok bool)
-	Access() *fsm.Access
-}
-
 // Config configures a Guard. All fields are required, except the flags.
 type Config struct {
-	Member      Member
+	Member      frontend.Backend
 	Frontend    *frontend.Frontend
 	Audit       *audit.Log
 	AuditWrites bool // record all writes
@@ -110,7 +102,7 @@ func (c *Caller) signedIn() bool { return slices.ContainsFunc(c.Auth, op.Identit
 // and its probes and metrics must work.
 var unloaded = fsm.New().Access()
 
-// Current returns the newest accounts and rules that the member has, without waiting. A member that can, provides them
+// Current returns the newest accounts and rules that the member has, without waiting. It has them
 // even if it doesn't serve: operators need its status most when there is no leader.
 func (g *Guard) Current() *fsm.Access {
 	return cmp.Or(g.cfg.Member.Access(), unloaded)

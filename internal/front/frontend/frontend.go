@@ -32,7 +32,7 @@ import (
 
 // Config is what a Frontend is made of.
 type Config struct {
-	Backend Backend // may be nil
+	Backend Backend
 	Budget  budget.Budget
 
 	// What one client alone may use. All clients together may use twice that, and no client more than what is still free.
@@ -89,7 +89,7 @@ type Frontend struct {
 	Closable  Closable
 
 	exempt    []*Pool // that don't count in Memory
-	member    Backend // may be nil
+	member    Backend
 	super     string
 	hosts     hostList
 	catchUp   chan struct{} // has a place for each processor that may do such work
@@ -127,7 +127,7 @@ func New(c Config) *Frontend {
 			Total: cmp.Or(count(c.ZooKeeperWatches), int64(WatchesOf(b.Memory)))},
 		Notifications: &Pool{Name: "zk_notification_bytes", Unit: "bytes for unread notifications", Total: b.Notifications()},
 
-		super: c.Super, hosts: newHostList(c.AllowedHosts), draining: make(chan struct{}),
+		member: c.Backend, super: c.Super, hosts: newHostList(c.AllowedHosts), draining: make(chan struct{}),
 		catchUp: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)),
 	}
 	for p, bytes := range map[*Pool]int64{
@@ -145,11 +145,8 @@ func New(c Config) *Frontend {
 	f.OldStates = OldStates{Limit: b.OldStates, backend: c.Backend, log: c.Logger, readers: map[*reader]struct{}{}}
 	f.Closable = Closable{began: time.Now(), conns: map[*Conn]struct{}{}}
 	f.SetPressure(budget.Roomy)
-	if c.Backend != nil {
-		f.borrowFrom(c.Backend, b)
-	}
+	f.borrowFrom(c.Backend, b)
 	f.Spare.places = SparePlaces(int(f.Conns.Total))
-	f.member = c.Backend
 	for _, p := range append(f.Pools(), f.Rooms) {
 		p.Logger, p.Refused = c.Logger, func() { c.Refused("overload") }
 	}

@@ -2,7 +2,7 @@ package frontend
 
 import "time"
 
-// Limits limit what clients can use of a member. Its fields are those of api.Limits, and so they are public.
+// Limits limit what clients can use of a member.
 //
 // A shared limit says how much one client alone may have. All clients together may have twice as much, and no client more than
 // what is still free. A client is an account, otherwise an IP address, or a /64 network with IPv6. Connections count by address.

@@ -15,7 +15,8 @@ import (
 func small() *Frontend {
 	const many = 1_000_000
 	f := New(Config{
-		Conns: many, Requests: many, Polls: many, Watches: many, ZooKeeperWatches: many,
+		Backend: &sizedMember{bytes: 1 << 50}, // leaves nothing to borrow
+		Conns:   many, Requests: many, Polls: many, Watches: many, ZooKeeperWatches: many,
 		Budget: budget.For(1<<30, budget.Options{Bodies: 1 << 20, Answers: 1 << 20}),
 		Logger: slog.New(slog.DiscardHandler), Refused: func(string) {},
 	})
@@ -197,7 +198,7 @@ func TestRefusalAfterDataHasGrown(t *testing.T) {
 // TestRefusalNamesMemory: if the memory sets a limit, raising its option alone changes nothing, and the refusal says so.
 func TestRefusalNamesMemory(t *testing.T) {
 	for memory, want := range map[int64]bool{192 << 20: true, 8 << 30: false} {
-		f := New(Config{Budget: budget.Of(memory), Conns: 16_384, Logger: slog.New(slog.DiscardHandler), Refused: func(string) {}})
+		f := New(Config{Backend: &sizedMember{bytes: memory}, Budget: budget.Of(memory), Conns: 16_384, Logger: slog.New(slog.DiscardHandler), Refused: func(string) {}})
 		for _, p := range []*Pool{f.Conns, f.Bodies, f.Answers} {
 			if err := p.Take(leaking, p.Total); strings.Contains(err.Error(), "more memory") != want {
 				t.Errorf("with %d MiB, %s refuses with %v; want advice to add memory: %v", memory>>20, p.Name, err, want)

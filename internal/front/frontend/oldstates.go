@@ -53,9 +53,6 @@ func (f *Frontend) Hold(c Client, most int64, end func()) (release func()) {
 
 // replaced returns how many bytes the member's state has replaced, or -1 if the member has none to serve.
 func (o *OldStates) replaced() int64 {
-	if o.backend == nil {
-		return 0
-	}
 	v, _, _, _ := o.backend.ViewNow(op.ReadOptions{Level: op.Eventual})
 	if v == nil {
 		return -1

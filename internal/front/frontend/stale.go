@@ -11,9 +11,6 @@ import (
 //
 // An election doesn't make a member stale. Neither do the first seconds after its start, in which reads wait.
 func (f *Frontend) Stale() (why *op.Error, changed <-chan struct{}) {
-	if f.member == nil {
-		return nil, nil
-	}
 	return f.member.Stale()
 }
 

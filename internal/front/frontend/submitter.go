@@ -1,8 +1,6 @@
 package frontend
 
-import (
-	"github.com/coord-kv/coord/op"
-)
+import "github.com/coord-kv/coord/op"
 
 // Submitter is [Backend.DoLater] for one request after another, without garbage. It differs in who owns the memory:
 //

@@ -11,6 +11,7 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/internal/front/past"
 	"github.com/coord-kv/coord/internal/front/undo"
+	"github.com/coord-kv/coord/internal/protocol/history"
 	"github.com/coord-kv/coord/internal/recipe/recipetest"
 	"github.com/coord-kv/coord/op"
 )
@@ -95,7 +96,8 @@ func (r *rig) removeSome(root string) {
 }
 
 func (r *rig) reader() *past.Reader {
-	return &past.Reader{Journal: r.journal, View: r.View(), Memory: r.memory}
+	alone := func(context.Context, string, bool) (string, history.Moment) { return "", history.Moment{} }
+	return &past.Reader{Journal: r.journal, View: r.View(), Memory: r.memory, Further: alone}
 }
 
 func (r *rig) undoOf(tree *past.Tree, err error) (*undo.Undo, error) {
