@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -236,7 +237,8 @@ func (p *parser) unknown(key string) string {
 			names = append(names, o.Name)
 		}
 	}
-	if best := suggest.Nearest(strings.ToLower(strings.ReplaceAll(key, "_", "-")), names); best != "" {
+	name := strings.ToLower(strings.ReplaceAll(key, "_", "-"))
+	if best := cmp.Or(renamed[name], suggest.Nearest(name, names)); best != "" {
 		return fmt.Sprintf("there is no option %q; did you mean %s?", short(key), best)
 	}
 	return fmt.Sprintf("there is no option %q; `coord serve --help` lists all", short(key))

@@ -115,7 +115,21 @@ func (c *Config) fromEnvironment(env func(string) (string, bool)) error {
 		}
 		c.origins[o.Name] = o.Env()
 	}
+	for _, old := range slices.Sorted(maps.Keys(renamed)) {
+		if v, _ := env(EnvName(old)); v != "" {
+			e.Mistakes = append(e.Mistakes, Mistake{EnvName(old), "is no option; rename it to " + EnvName(renamed[old])})
+		}
+	}
 	return e.orNil()
+}
+
+// renamed has the further names that members of release 0.11 accept, with the option of each.
+// Unknown variables are ignored, since other commands have their own. That would silently drop a
+// limit here, or end the time in which an upgrade can be taken back.
+var renamed = map[string]string{
+	"history-size":      "event-history-size",
+	"zk-max-watches":    "max-subscriptions",
+	"raise-level-after": "raise-state-version-after",
 }
 
 // apply sets the options of the file that aren't set otherwise. All values of the file have been checked.

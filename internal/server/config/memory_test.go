@@ -45,13 +45,18 @@ func TestSetLimitsLeaveTheBudget(t *testing.T) {
 		{"max-connections=16384", []string{"max-connections"}},
 		{"max-connections=20000", []string{"max-connections"}},
 		{"max-watches=10000", []string{"max-watches"}},
-		{"zk-max-watches=5000", []string{"max-subscriptions"}},
+		{"max-subscriptions=5000", []string{"max-subscriptions"}},
 	} {
 		if got := withFlags(t, test.flag).BeyondBudget(); !slices.Equal(got, test.want) {
 			t.Errorf("with --%s, %v apply instead of the budget, want %v", test.flag, got, test.want)
 		}
 	}
 }
+
+// emptyMember is a member without data.
+type emptyMember struct{ api.Backend }
+
+func (emptyMember) StateMemory() int64 { return 0 }
 
 // TestLoggedBudgetApplies: the budget that a member logs has the limits of its pools.
 func TestLoggedBudgetApplies(t *testing.T) {
@@ -60,7 +65,7 @@ func TestLoggedBudgetApplies(t *testing.T) {
 		debug.SetMemoryLimit(limit)
 		for _, flag := range []string{"name=n1", "max-body-memory=256MiB", "max-body-memory=2MiB", "max-answer-memory=100MiB", "max-data=1GiB"} {
 			c := withFlags(t, flag)
-			b, f := c.Budget(memory.Available()), api.NewGuard(api.Config{Limits: c.Limits}).Frontend()
+			b, f := c.Budget(memory.Available()), api.NewGuard(api.Config{Backend: emptyMember{}, Limits: c.Limits}).Frontend()
 			logged, applied := [...]int64{b.Bodies, b.Answers, b.Clients}, [...]int64{f.Bodies.Total, f.Answers.Total, f.Memory.Total}
 			if logged != applied {
 				t.Errorf("--%s with %d bytes: bodies, responses and clients are logged as %v, but %v apply", flag, limit, logged, applied)

@@ -138,7 +138,7 @@ func TestEffective(t *testing.T) {
 	c, flags := New(), pflag.NewFlagSet("serve", pflag.ContinueOnError)
 	c.Register(flags)
 	file := filepath.Join(t.TempDir(), "c.yaml")
-	if err := os.WriteFile(file, []byte("name: n1\ndata-dir: d\ntick: 100ms\nhistory-size: 1GiB\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("name: n1\ndata-dir: d\ntick: 100ms\nevent-history-size: 1GiB\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	args := []string{"--config", file, "--election-timeout", "1s", "--max-subscriptions", "5",
@@ -159,7 +159,6 @@ func TestEffective(t *testing.T) {
 	want := []string{
 		"config=" + file + " --config", "name=n1 :1", "data-dir=d :2", "super=ann:… --super", "event-history-size=1GiB :4", "tick=20ms COORD_TICK",
 		"election-timeout=1s --election-timeout", "max-subscriptions=5 --max-subscriptions",
-		"history-size=1GiB :4", "zk-max-watches=5 --max-subscriptions",
 	}
 	if !slices.Equal(got, want) || len(c.Effective()) != len(c.Options()) {
 		t.Errorf("got %q, want %q", got, want)
