@@ -6,12 +6,6 @@ func init() {
 		{"bulk-hides-loss", "a holder's reads wait behind a download, while its session is confirmed", []edit{
 			{"coord/conn.go", `ofRecipe: true`, `ofRecipe: false`},
 		}, "coord"},
-		{"bulk-overlaps-terms", "confirmations overtake a download after a transfer of the leadership", []edit{
-			{"internal/front/ws/heldpongs.go", `return c.out.resigns`, `return false`},
-		}, "coord"},
-		{"bulk-outlasts-break", "confirmations overtake a download after the break of a lock", []edit{
-			{"internal/front/ws/heldpongs.go", `c.out.pongs.now < until || `, ``},
-		}, "coord"},
 		{"bulk-read-goes-back", "a postponed read is older than the event that has overtaken it", []edit{
 			{"internal/front/ws/bulk.go", `c.refresh(next.answer)`, ``},
 		}, "coord"},

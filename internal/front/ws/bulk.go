@@ -16,9 +16,9 @@ import (
 //   - The reader leaves slow writes to the senders, so that it goes on reading pings.
 //   - On a congested connection, large output waits in a backlog, and all other output overtakes it.
 //
-// A JSON connection never counts as congested,
-// because its client may rely on the order: a postponed read would be older than an event before
-// it, or else see a write that was sent after it. The Go client's parallel calls have no order.
+// A JSON connection never counts as congested, because its client may rely on the order: a
+// postponed read would be older than an event before it, or else see a write that was sent after
+// it. The Go client's parallel calls have no order.
 
 const (
 	// bulkBytes is the size of a message that the reader doesn't write, and after which a message
@@ -124,9 +124,6 @@ func (c *conn) isBulk(r *request) bool {
 		return c.readsMuch(r.view, f.Op)
 	case *frame.Write: // the limit session_results bounds the responses to sequence numbers
 		return f.Seq == 0 && r.res != nil && readBytes(r.res) > smallBytes
-	case *frame.Pong:
-		// A client with a full pipeline can't send the reads that show it the loss of a lock.
-		return c.out.postponed > c.s.limits.ConnRequests*7/8
 	case *frame.Bye: // the client may stop reading at this response
 		return true
 	}
