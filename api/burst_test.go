@@ -14,7 +14,6 @@ import (
 
 	"github.com/coord-kv/coord/internal/front/frontend"
 	"github.com/coord-kv/coord/internal/protocol/frame"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -94,7 +93,6 @@ func (s burstSocket) expect(want string) {
 }
 
 func addLargeThings(b *bubble) {
-	b.m.apply(&op.Request{Op: &op.SetLevel{Level: stateversion.Newest}, Auth: []op.Identity{op.Super}})
 	b.write(set("/big", largeValue))
 	b.write(set("/big", largeValue), set("/big/a", largeValue))
 	b.must("POST /v1/queues/big/items\n\n" + largeValue)
@@ -309,7 +307,7 @@ func TestStopSkipsNoWaitingTransaction(t *testing.T) {
 func TestRemovedTokenEndsWaitForRoom(t *testing.T) {
 	inBubble(t, Limits{}, func(b *bubble) {
 		b.write(set("/big", largeValue))
-		for _, o := range []op.Op{&op.SetLevel{Level: stateversion.Newest}, &op.SetAccount{Name: "shop"}, addToken("shop", 0)} {
+		for _, o := range []op.Op{&op.SetAccount{Name: "shop"}, addToken("shop", 0)} {
 			b.m.try(o)
 		}
 
@@ -341,7 +339,6 @@ func TestSlowReadsDelayNoWrite(t *testing.T) {
 // Both receivers ask for room, so the first doesn't keep the queue's turn while it has none.
 func TestReceiveWithoutRoomPassesItsTurn(t *testing.T) {
 	inBubble(t, Limits{}, func(b *bubble) {
-		b.m.apply(&op.Request{Op: &op.SetLevel{Level: stateversion.Newest}, Auth: []op.Identity{op.Super}})
 		fillUp(b.s.frontend.Rooms)
 		first, second := b.send("POST /v1/queues/big/receive?wait=2s"), b.send("POST /v1/queues/big/receive?wait=2s")
 		synctest.Wait()

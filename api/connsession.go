@@ -276,8 +276,7 @@ func (x *conn) CloseLeaseIfEmpty(id op.SessionID, dir string) {
 		return
 	}
 
-	claim := handler.NewClaim()
-	if err := x.endSession(false, claim); err != nil && err.Outcome != op.Decided {
+	if err := x.endSession(false, handler.NewClaim()); err != nil && err.Outcome != op.Decided {
 		x.c.s.log.Debug("couldn't end a session, which will expire", "session", id.String(), "error", err)
 	}
 }

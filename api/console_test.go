@@ -14,9 +14,7 @@ import (
 
 	"github.com/gorilla/websocket"
 
-	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/console/view"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -162,7 +160,7 @@ func TestConsoleViewsObeyRules(t *testing.T) {
 	c.want(200, "ops", "PUT /v1/queues/private?max_items=1")
 	f.administer(&op.SetRule{Path: "/config", ACL: only("eve")})
 	f.administer(&op.SetRule{Path: "/config/x", ACL: only("shop")}, &op.SetRule{Path: "/config/private", ACL: only("shop")})
-	f.administer(&op.SetLevel{Level: fsm.MaxLevel}, &op.SetAccount{Name: "private"})
+	f.administer(&op.SetAccount{Name: "private"})
 	c.want(200, "ops", "PATCH /v1/accounts/ops?sessions=1")
 	c.want(200, "ops", `PUT /v1/prefix-quotas/queues/private- {"hard_count":1}`)
 	if a := c.ask("eve", "GET /ui/views/attention"); strings.Contains(a.Body, `"ops"`) {
@@ -440,7 +438,6 @@ func TestConsoleHungWork(t *testing.T) {
 // TestConsoleBounds: a cut check says so, and other teams' names don't count.
 func TestConsoleBounds(t *testing.T) {
 	f := newClosed(t)
-	f.administer(&op.SetLevel{Level: stateversion.Newest})
 	for i := range 3 {
 		many := &op.Txn{}
 		for j := range 1000 {
@@ -491,7 +488,6 @@ func TestConsoleShowsTakenItems(t *testing.T) {
 // incomplete, and doesn't hide its queue.
 func TestConsoleChecksWhatIsReadable(t *testing.T) {
 	f := newClosed(t)
-	f.administer(&op.SetLevel{Level: stateversion.Newest})
 	c := f.dialConsole()
 	for _, dir := range []string{"services", "locks", "once"} {
 		c.want(200, "ops", "PUT /v1/rules/"+dir+` {"acl":[{"scheme":"user","id":"eve","perms":"r"}]}`)

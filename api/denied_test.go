@@ -5,14 +5,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/op"
 )
 
 // newShared returns a server on which shop may write to /app and /queues/jobs, and eve may read them.
 func newShared(t *testing.T) *fixture {
 	f := newClosed(t)
-	f.administer(&op.SetLevel{Level: fsm.MaxLevel})
 	for _, path := range []string{"/app", "/queues/jobs", "/sealed/shop"} {
 		f.administer(&op.SetRule{Path: path, ACL: teamRights})
 	}

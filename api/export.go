@@ -35,8 +35,7 @@ func (c *call) export(in *spec.Export) error {
 		if in.ForRestore {
 			src = treefile.ForRestore(in.Path, src, now, func(*treefile.Node) bool { return true })
 		}
-		// Only on request, because the commands of release 0.10 refuse such a file. And only for a
-		// caller that may set these quotas, because others couldn't import their own export.
+		// Only for a caller that may set these quotas: others couldn't import their own export.
 		if in.PrefixQuotas && v.Access().Allows(op.Root, c.who.Auth, op.Admin) {
 			src = src.WithPrefixQuotas(in.Path, handler.PrefixQuotasIn(v, in.Path, c.who.Auth))
 		}

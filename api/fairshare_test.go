@@ -62,9 +62,7 @@ func TestVitalRequestsPassLimits(t *testing.T) {
 			f.must("GET", path, "")
 		}
 		f.must("DELETE", "/v1/nodes/team?quota", "")
-		if r := f.send("POST", "/v1/cluster/level", ""); r.code() != "unsupported" { // the fixture has no state versions
-			t.Errorf("without %s, an upgrade got %s %s, want it to reach the backend", name, r.Status, r.body)
-		}
+		f.must("POST", "/v1/cluster/level", "")
 		f.must("PUT", "/v1/cluster/limits", `{"session_max":"1h"}`)
 		f.must("PUT", "/v1/leases/"+strings.TrimPrefix(lease[0], "Coord-Session: ")+"/keepalive", "", lease[1])
 		f.must("DELETE", "/v1/locks/"+name, "", lease...)

@@ -91,8 +91,7 @@ func (d *fuzzedServer) ask(t *testing.T, wire []byte) {
 	w := httptest.NewRecorder()
 	d.s.Handler().ServeHTTP(w, req)
 	resp := w.Result()
-	needsUpgrade := strings.Contains(w.Body.String(), "coord upgrade") // this server has the first state version
-	if resp.StatusCode == 500 || (resp.StatusCode == 501 && !needsUpgrade) {
+	if resp.StatusCode == 500 || resp.StatusCode == 501 {
 		t.Fatalf("%q is answered %d:\n%s", wire, resp.StatusCode, w.Body)
 	}
 	req.Body = nil

@@ -183,13 +183,9 @@ func (c *call) requestHash() (h [16]byte) {
 	part(c.r.Method)
 	part(c.keyedPath())
 	part(c.r.URL.RawQuery)
-	for _, name := range [...]string{"If-Match", "If-None-Match", "Coord-Fencing-Token"} {
-		value := strings.Join(c.r.Header[name], ",")
-		if name == "Coord-Fencing-Token" {
-			value = "" // the next holder can repeat the request
-		}
-		part(value)
-	}
+	part(strings.Join(c.r.Header["If-Match"], ","))
+	part(strings.Join(c.r.Header["If-None-Match"], ","))
+	part("") // stored hashes have this in place of the fencing token, so the next holder can retry
 	part(string(c.body))
 	copy(h[:], sum.Sum(nil))
 	return h

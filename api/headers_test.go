@@ -11,8 +11,6 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
-	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
@@ -119,7 +117,7 @@ func (x *headerTrial) write() {
 	ignores := slices.Contains(ignoreKey, x.route.ID)
 	switch {
 	case refused && ignores:
-		x.t.Error("the key is refused, although release 0.3 accepts it")
+		x.t.Error("the key is refused, although the route is to ignore it")
 	case refused:
 	case !ignores && (!x.route.Headers.HasKey() || h.Get("Coord-Idempotency-Window") == ""):
 		x.t.Errorf("the key is neither used nor refused: error %q", first)
@@ -191,7 +189,6 @@ func TestForceWithKey(t *testing.T) {
 // A retry may arrive through a proxy that encodes its path in another way.
 func TestKeyAndEncoding(t *testing.T) {
 	f := newFixture(t)
-	f.administer(&op.SetLevel{Level: stateversion.KeysIgnoreEncoding})
 	for first, retry := range map[string]string{
 		"/v1/queues/a%2Cb/items":       "/v1/queues/a,b/items",
 		"/v1/nodes/%C3%A4?sequence=n-": "/v1/nodes/%c3%a4?sequence=n-",

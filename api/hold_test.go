@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 )
@@ -250,7 +249,7 @@ func (f *fixture) term() string {
 // TestDeniedHoldStays: after "lost" with the reason denied, the term stays while its leader stops.
 func TestDeniedHoldStays(t *testing.T) {
 	f := newClosed(t)
-	f.administer(&op.SetLevel{Level: stateversion.Newest}, &op.SetRule{Path: "/elections", ACL: only("shop")})
+	f.administer(&op.SetRule{Path: "/elections", ACL: only("shop")})
 	h := f.follow(t, "/v1/elections/x?hold&candidate=a&ttl=10m\n"+as("shop"))
 	h.begins("elected")
 
@@ -266,7 +265,7 @@ func TestDeniedHoldStays(t *testing.T) {
 // node, which needs no permission.
 func TestHolderWithoutRightsNoticesLoss(t *testing.T) {
 	f := newClosed(t)
-	f.administer(&op.SetLevel{Level: stateversion.Newest}, &op.SetRule{Path: "/locks", ACL: only("shop")})
+	f.administer(&op.SetRule{Path: "/locks", ACL: only("shop")})
 	h := f.follow(t, "/v1/locks/x?hold&owner=a&ttl=10m\n"+as("shop"))
 	h.acquires()
 

@@ -23,8 +23,7 @@ func (o *outage) wantStatus(status string) {
 	}
 }
 
-// TestPassingFromOperator has the programs of each release. Where two of them send the same
-// requests and expect different results, the comment names the one that isn't served.
+// TestPassingFromOperator: it ends an override and the first status, but no report of the instance.
 func TestPassingFromOperator(t *testing.T) {
 	type step struct {
 		own     bool // in the instance's session
@@ -47,27 +46,24 @@ func TestPassingFromOperator(t *testing.T) {
 		steps            []step
 		want             string // after an operator's passing, however often that arrives
 	}{
-		{"all: a repair ends", passing, []step{disable}, "passing"},
-		{"all: a repair ends after a registration", passing, []step{disable, register(passing)}, "passing"},
-		{"all: the instance has recovered", passing, []step{report(critical), disable, report(passing)}, "passing"},
+		{"a repair ends", passing, []step{disable}, "passing"},
+		{"a repair ends after a registration", passing, []step{disable, register(passing)}, "passing"},
+		{"the instance has recovered", passing, []step{report(critical), disable, report(passing)}, "passing"},
 
-		// In 0.7, the status of a registration stays.
-		{"0.6, 0.8: smoke test", critical, nil, "passing"},
-		{"0.6, 0.8: registered again", critical, []step{register(critical), register(critical + `,"tags":["a"]`)}, "passing"},
-		{"0.6, 0.8: smoke test with a reason", critical + reason, nil, "passing"},
+		{"smoke test", critical, nil, "passing"},
+		{"registered again", critical, []step{register(critical), register(critical + `,"tags":["a"]`)}, "passing"},
+		{"smoke test with a reason", critical + reason, nil, "passing"},
 
-		// In 0.6, passing replaces a report.
-		{"0.7, 0.8: sick before a repair", warning, []step{disable}, "warning"},
-		{"0.7, 0.8: sick during a repair", passing, []step{disable, report(critical)}, "critical"},
-		{"0.7, 0.8: report with a reason", critical, []step{report(critical + reason)}, "critical"},
+		{"sick before a repair", warning, []step{disable}, "warning"},
+		{"sick during a repair", passing, []step{disable, report(critical)}, "critical"},
+		{"report with a reason", critical, []step{report(critical + reason)}, "critical"},
 
-		// In 0.6 and 0.8, passing replaces a report without a reason.
-		{"0.7: report", passing, []step{report(critical)}, "critical"},
-		{"0.7: warning after a smoke test", critical, []step{enable, report(warning)}, "warning"},
-		{"0.7: report of the first status", critical, []step{report(critical)}, "critical"},
-		{"0.7: report by a registration", passing, []step{register(critical)}, "critical"},
-		{"0.7: registration after a report", critical, []step{report(critical), register(critical)}, "critical"},
-		{"0.7: report after a registration", critical, []step{register(critical), report(critical)}, "critical"},
+		{"report", passing, []step{report(critical)}, "critical"},
+		{"warning after a smoke test", critical, []step{enable, report(warning)}, "warning"},
+		{"report of the first status", critical, []step{report(critical)}, "critical"},
+		{"report by a registration", passing, []step{register(critical)}, "critical"},
+		{"registration after a report", critical, []step{report(critical), register(critical)}, "critical"},
+		{"report after a registration", critical, []step{register(critical), report(critical)}, "critical"},
 	} {
 		inOutage(t, test.name, func(o *outage) {
 			s := o.session()

@@ -1,23 +1,15 @@
 package api
 
 import (
-	"context"
 	"strings"
 	"testing"
 
-	"github.com/coord-kv/coord/internal/protocol/health"
 	"github.com/coord-kv/coord/op"
 )
 
 var twoVoters = &op.InitMembers{Members: []op.Member{
 	{Name: "n1", ID: 1, Role: op.Voter, Target: op.Voter}, {Name: "n2", ID: 2, Role: op.Voter, Target: op.Voter},
 }}
-
-func (upgraded) TransferTo(context.Context, string) error { return nil }
-
-func (upgraded) MayStop(health.StopRequest) health.StopVerdict {
-	return health.StopVerdict{MayStop: true}
-}
 
 func TestMemberRequests(t *testing.T) {
 	w := &world{fixture: newClosed(t)}

@@ -134,7 +134,7 @@ func TestOpenAPINamesAllFormats(t *testing.T) {
 	}
 }
 
-// TestOpenAPIFlags: a flag takes booleans, and the strings that programs for earlier releases pass.
+// TestOpenAPIFlags: a flag takes booleans, and the strings that the reference shows.
 func TestOpenAPIFlags(t *testing.T) {
 	for i, o := range describedOperations(t) {
 		for _, p := range o.Parameters {

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/internal/protocol/rulekey"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -16,7 +15,7 @@ func prefixRule(prefix, account string) op.Op {
 // newTeams returns a cluster in which shop and eve have the prefixes of their names in /config.
 func newTeams(t *testing.T) *fixture {
 	f := newClosed(t)
-	f.administer(&op.SetLevel{Level: stateversion.PrefixRules}, prefixRule("/config/shop-", "shop"), prefixRule("/config/eve-", "eve"))
+	f.administer(prefixRule("/config/shop-", "shop"), prefixRule("/config/eve-", "eve"))
 	return f
 }
 
@@ -30,8 +29,6 @@ func TestPrefixRuleRoutes(t *testing.T) {
 		}
 	}
 
-	expect("PUT /v1/rules/queues/shop-?prefix {"+acl+"}", "needs state version 9")
-	w.administer(&op.SetLevel{Level: stateversion.PrefixRules})
 	expect("PUT /v1/rules/queues/shop-%01 {"+acl+"}", "bad_path")
 	expect("PUT /v1/rules/?prefix {"+acl+"}", "must end in a hyphen")
 	expect("PUT /v1/rules/queues/shop-?prefix {"+acl+"}", `"prefix":true`)

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -89,7 +88,6 @@ func TestProgressFails(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newClosed(t, quickSigns)
-			f.administer(&op.SetLevel{Level: stateversion.Newest})
 			f.administer(&op.SetRule{Path: "/locks", ACL: only("shop")})
 			f.must("POST", "/v1/locks/x?ttl=10m", "", as("shop"))
 			waiter := f.follow(t, "/v1/locks/x"+c.query+"\n"+preferProgress+"\n"+as("shop"))

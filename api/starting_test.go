@@ -5,21 +5,12 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 )
 
-// A member accepts requests before it has a state to show, and has none in a quarantine. It must not take that for an old state
-// version, or for a cluster without rules.
-
-// inNewestVersion is inBubble for a cluster with the newest state version.
-func inNewestVersion(t *testing.T, test func(b *bubble)) {
-	inBubble(t, Limits{}, func(b *bubble) {
-		b.m.tell(func() { b.m.apply(&op.Request{Op: &op.SetLevel{Level: fsm.MaxLevel}}) })
-		test(b)
-	})
-}
+// A member accepts requests before it has a state to show, and has none in a quarantine. It must
+// not take that for a cluster without rules.
 
 // sendWhileStarting returns the response to a request that arrives before the member has a state.
 func (b *bubble) sendWhileStarting(request string) string {
@@ -31,7 +22,7 @@ func (b *bubble) sendWhileStarting(request string) string {
 }
 
 func TestRetryAtStartingMember(t *testing.T) {
-	inNewestVersion(t, func(b *bubble) {
+	inBubble(t, Limits{}, func(b *bubble) {
 		b.write(set("/a", "1"))
 		grant := b.send("POST /v1/locks/x?ttl=1m\n\n").body()
 		_, token, _ := strings.Cut(grant, `"token":"`)
@@ -48,7 +39,7 @@ func TestRetryAtStartingMember(t *testing.T) {
 }
 
 func TestClaimAtStartingMember(t *testing.T) {
-	inNewestVersion(t, func(b *bubble) {
+	inBubble(t, Limits{}, func(b *bubble) {
 		if got := b.sendWhileStarting("POST /v1/locks/x?ttl=1m\n\n"); !strings.HasPrefix(got, "201 ") {
 			t.Fatalf("the request for a lock got %s; want 201", got)
 		}
@@ -59,7 +50,7 @@ func TestClaimAtStartingMember(t *testing.T) {
 }
 
 func TestEpochWithoutState(t *testing.T) {
-	inNewestVersion(t, func(b *bubble) {
+	inBubble(t, Limits{}, func(b *bubble) {
 		conn, err := wsOver(b.connect(), frame.Subprotocol)
 		if err != nil {
 			t.Fatal(err)
@@ -78,7 +69,7 @@ func TestEpochWithoutState(t *testing.T) {
 }
 
 func TestRightsAtStartingMember(t *testing.T) {
-	inNewestVersion(t, func(b *bubble) {
+	inBubble(t, Limits{}, func(b *bubble) {
 		for _, o := range []op.Op{&op.SetAccount{Name: "ops"}, addToken("ops", 0), &op.SetRule{Path: op.Root, ACL: only("ops")}} {
 			if err := b.m.try(o).Err; err != nil {
 				t.Fatal(err)
@@ -92,7 +83,7 @@ func TestRightsAtStartingMember(t *testing.T) {
 
 // TestWelcomeAfterJoining: a client would take a welcome without the cluster's id for one of another cluster.
 func TestWelcomeAfterJoining(t *testing.T) {
-	inNewestVersion(t, func(b *bubble) {
+	inBubble(t, Limits{}, func(b *bubble) {
 		id := b.m.Status().Cluster
 		b.m.tell(func() { b.m.status.Cluster = 0 })
 		b.send("GET /v1/nodes/a\n\n").body() // the server caches the status

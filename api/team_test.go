@@ -12,7 +12,6 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/gorilla/websocket"
 
-	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/scenariofile"
@@ -142,7 +141,6 @@ func (s teamSetup) start(t *testing.T, file string, nodes map[string]bool, admin
 	f.connect, f.hasty = ln.dial, true
 	f.m.tell(func() { f.m.hurried = !strings.Contains(file, "/ws/") })
 
-	f.administer(&op.SetLevel{Level: fsm.MaxLevel})
 	for _, account := range []string{"ops", "shop", "eve"} {
 		f.administer(&op.SetAccount{Name: account}, addToken(account, 0))
 	}

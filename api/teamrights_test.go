@@ -4,9 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/console"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -14,7 +12,6 @@ import (
 // docs/access-rules.md.
 func TestWhereTeamDiffers(t *testing.T) {
 	f := newClosed(t)
-	f.administer(&op.SetLevel{Level: fsm.MaxLevel})
 	for _, node := range []string{"/queues/jobs", "/barriers/gate"} {
 		f.administer(&op.SetRule{Path: node, ACL: teamRights})
 		f.must("PUT", "/v1"+node, "", as("shop"))
@@ -41,11 +38,10 @@ func TestWhereTeamDiffers(t *testing.T) {
 	}
 }
 
-// TestRefusalOutlastsUpgrade: at state version 8, a refusal is stored in the form that every member
-// of that version expects, and its retry doesn't act on a later state at any version.
-func TestRefusalOutlastsUpgrade(t *testing.T) {
+// TestRefusalIsStored: a retry doesn't act on a later state, also if the caller can't read the root.
+func TestRefusalIsStored(t *testing.T) {
 	f := newClosed(t)
-	f.administer(&op.SetLevel{Level: stateversion.RefusalsNeedNoRight - 1}, &op.SetRule{Path: "/counters/n", ACL: teamRights})
+	f.administer(&op.SetRule{Path: "/counters/n", ACL: teamRights})
 	refused := func(account string) {
 		t.Helper()
 		r := f.send("POST", "/v1/counters/n?add=2&max=1", "", as(account), "Idempotency-Key: k")
@@ -55,11 +51,6 @@ func TestRefusalOutlastsUpgrade(t *testing.T) {
 	}
 
 	refused("ops")
-	if stored := f.m.Do(t.Context(), f.m.lastRequest()).Err; stored.Code != op.NodeExists || stored.Path != op.Root {
-		t.Errorf("the stored refusal is %v, want node_exists for /", stored)
-	}
-
-	f.administer(&op.SetLevel{Level: stateversion.RefusalsNeedNoRight})
 	refused("shop")
 	f.must("PUT", "/v1/counters/n?value=-5", "", as("shop"))
 	refused("ops")

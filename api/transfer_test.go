@@ -205,8 +205,9 @@ func TestTransferWithFewPermissions(t *testing.T) {
 	})
 }
 
-// TestTransferToOldClient: a candidate of release 0.6 would never remove a leader that hangs.
-func TestTransferToOldClient(t *testing.T) {
+// TestTransferWithoutGrace: a candidate whose node has no grace would never remove a leader that
+// hangs.
+func TestTransferWithoutGrace(t *testing.T) {
 	inOutage(t, "forced", func(o *outage) {
 		o.want(201, nil, election)
 		const node = "POST /v1/nodes/elections/x?ephemeral&sequence=_c_ffffffff-00f4-8240-8960-5557dc1d9342-latch-"

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/base/memnet"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -44,7 +43,6 @@ func withSlowLog(t *testing.T, name string, test func(*fixture)) {
 			pipes := memnet.Listen(&net.UnixAddr{Name: "pipe"})
 			f.serve(pipes)
 			f.connect = pipes.Dial
-			f.administer(&op.SetLevel{Level: stateversion.Newest})
 			test(f)
 		})
 	})

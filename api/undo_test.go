@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 )
@@ -21,7 +20,7 @@ func TestUndoLargerThanFreeJournal(t *testing.T) {
 	for i := range nodes {
 		fill.Then = append(fill.Then, &op.Create{Path: fmt.Sprintf("%s/%04d", dir, i), Parents: true})
 	}
-	f.administer(&op.SetLevel{Level: stateversion.Newest}, fill, &op.SetLimits{Limits: op.Limits{TxnOps: 100}},
+	f.administer(fill, &op.SetLimits{Limits: op.Limits{TxnOps: 100}},
 		&op.Delete{Path: dir, If: op.Always, Recursive: true})
 
 	body := strings.TrimSpace(string(f.must("POST", fmt.Sprint("/v1/undo", dir, "?deleted=", f.m.machine.Zxid()), "").body))
@@ -35,7 +34,6 @@ func TestUndoLargerThanFreeJournal(t *testing.T) {
 // TestRefusedUndoFails: a client that checks only the status learns that nothing has come back.
 func TestRefusedUndoFails(t *testing.T) {
 	f := newFixture(t)
-	f.administer(&op.SetLevel{Level: stateversion.Newest})
 	f.must("POST", "/v1/counters/seats?add=1", "")
 	undo := fmt.Sprint("/v1/undo/counters/seats?to=", f.m.machine.Zxid())
 	f.must("POST", "/v1/counters/seats?add=1", "")

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/watch"
@@ -47,7 +46,7 @@ func (f *fixture) moveIntoLine() {
 	f.administer(&op.Delete{Path: line + "/w-0000000000", If: op.Always})
 }
 
-// TestWaiterLosesRights: the request fails with the reason, and leaves its line, also in a state version that denies it the deletion.
+// TestWaiterLosesRights: the request fails with the reason, and leaves its line.
 func TestWaiterLosesRights(t *testing.T) {
 	testenv.Long(t)
 	readOnly := slices.Concat(only("ops"), []op.ACL{{Perms: op.Read, Scheme: "user", ID: "shop"}})
@@ -58,26 +57,24 @@ func TestWaiterLosesRights(t *testing.T) {
 		"token removed":   {&op.RemoveToken{Account: "shop", Name: "a"}, `"status":401`},
 		"reduced to read": {&op.SetRule{Path: "/queues/jobs", ACL: readOnly}, `"status":403`},
 	} {
-		for _, version := range []uint32{stateversion.Claims, stateversion.Newest} {
-			t.Run(name, func(t *testing.T) {
-				f := newClosed(t)
-				f.administer(&op.SetLevel{Level: version}, &op.SetRule{Path: "/queues/jobs", ACL: slices.Concat(only("ops"), only("shop"))})
-				session := f.leaseOf(as("shop"))
-				ended := make(chan string)
-				go func() {
-					ended <- f.serveDirectly(t.Context(), "/v1/queues/jobs/receive?wait=5m", session).Body.String()
-				}()
-				f.moveIntoLine()
-				f.administer(x.change)
-				if x.want == `"status":403` { // a reader may wait, until it tries to claim
-					f.must("POST", "/v1/queues/jobs/items", "", as("ops"))
-				}
-				if got := <-ended; !strings.Contains(got, x.want) {
-					t.Errorf("the response is %q, want %s", got, x.want)
-				}
-				f.awaitChildren("/waiting/queues/jobs", 0)
-			})
-		}
+		t.Run(name, func(t *testing.T) {
+			f := newClosed(t)
+			f.administer(&op.SetRule{Path: "/queues/jobs", ACL: slices.Concat(only("ops"), only("shop"))})
+			session := f.leaseOf(as("shop"))
+			ended := make(chan string)
+			go func() {
+				ended <- f.serveDirectly(t.Context(), "/v1/queues/jobs/receive?wait=5m", session).Body.String()
+			}()
+			f.moveIntoLine()
+			f.administer(x.change)
+			if x.want == `"status":403` { // a reader may wait, until it tries to claim
+				f.must("POST", "/v1/queues/jobs/items", "", as("ops"))
+			}
+			if got := <-ended; !strings.Contains(got, x.want) {
+				t.Errorf("the response is %q, want %s", got, x.want)
+			}
+			f.awaitChildren("/waiting/queues/jobs", 0)
+		})
 	}
 }
 
@@ -123,7 +120,6 @@ func TestUnsentItemCostsNoAttempt(t *testing.T) {
 	for _, x := range []struct{ waits, inLease bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
 		ctx, hangUp := context.WithCancel(t.Context())
 		f := newFixture(t, func(c *Config) { c.Backend = hangingUp{c.Backend.(*member), hangUp} })
-		f.administer(&op.SetLevel{Level: stateversion.WithdrawnReceipts})
 		var headers []string
 		if x.inLease {
 			headers = f.leaseOf()
@@ -167,7 +163,6 @@ func (m losing) DoLater(r *op.Request, done func(*op.Result)) func() bool {
 func TestUnconfirmedRequestSession(t *testing.T) {
 	for _, verb := range []op.Verb{op.VerbOpenSession, op.VerbCloseSession} {
 		f := newFixture(t, func(c *Config) { c.Backend = losing{c.Backend.(*member), verb} })
-		f.administer(&op.SetLevel{Level: stateversion.RequestSessions})
 		holder := f.leaseOf()
 		f.must("POST", "/v1/locks/x", "", holder...)
 		session, ended := f.leaseOf(), make(chan *httptest.ResponseRecorder)

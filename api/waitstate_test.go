@@ -43,7 +43,7 @@ func TestWaitKeepsNoState(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inNewestVersion(t, func(b *bubble) {
+			inBubble(t, Limits{}, func(b *bubble) {
 				var views []weak.Pointer[fsm.View]
 				b.m.tell(func() { b.m.onShow = func(v *fsm.View) { views = append(views, weak.Make(v)) } })
 				b.write(set("/other", "old"))

@@ -97,7 +97,7 @@ func TestNextStart(t *testing.T) {
 
 func TestOpenCluster(t *testing.T) {
 	closed := fsm.New()
-	for _, o := range []op.Op{&op.SetLevel{Level: stateversion.Access}, &op.SetRule{Path: "/", ACL: []op.ACL{{Perms: op.AllPerm, Scheme: "x509", ID: "CN=ops"}}}} {
+	for _, o := range []op.Op{&op.SetLevel{Level: stateversion.Newest}, &op.SetRule{Path: "/", ACL: []op.ACL{{Perms: op.AllPerm, Scheme: "x509", ID: "CN=ops"}}}} {
 		closed.Apply(&op.Batch{Requests: []*op.Request{{Op: o, Auth: []op.Identity{op.Super}}}})
 	}
 	for _, c := range []struct {

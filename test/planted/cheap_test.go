@@ -7,7 +7,7 @@ func init() {
 			{"internal/front/dns/index.go", `size.Nodes < minCachedNodes`, `size.Nodes >= 0`},
 		}, "internal/front/dns"},
 		{"dns-ignores-new-rule", "DNS still shows a service that a new rule hides", []edit{
-			{"internal/front/frontend/dircache.go", `e.rights == now`, `e.to != 0`},
+			{"internal/front/frontend/dircache.go", `e.access == v.Access()`, `e.to != 0`},
 		}, "internal/front/dns"},
 		{"dns-ignores-event", "DNS still shows an instance that has changed", []edit{
 			{"internal/front/frontend/dircache.go", `len(events) == 0`, `len(events) >= 0`},

@@ -7,9 +7,10 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// A member has no state to show until it has caught up with a leader, but it accepts writes, and submits them later. What a front
-// end puts into a request depends on the rules, the limits and the state version. A default in their place would be a wrong answer
-// that lasts: in the hash of an idempotency key, or as a request without its epoch. So a request first waits for a state.
+// A member has no state to show until it has caught up with a leader, but it accepts writes, and
+// submits them later. Whether a front end admits a request depends on the rules, the limits and the
+// state version. Defaults in their place would give wrong answers, so a request first waits for a
+// state.
 
 // AwaitState returns a state of this member, of any age. It waits for one until ctx ends, for at most the timeout of requests.
 func (g *Guard) AwaitState(ctx context.Context) (*fsm.View, error) {
@@ -26,8 +27,9 @@ func (g *Guard) AwaitState(ctx context.Context) (*fsm.View, error) {
 	return v, nil
 }
 
-// StateVersion returns the highest state version that this member has served, or 0 before AwaitState has succeeded. The version
-// never falls, so it stays valid while the member serves no state, as in a quarantine.
+// StateVersion returns the highest state version that this member has served, for
+// support.CheckWrite, or 0 before AwaitState has succeeded. The version never falls, so it stays
+// valid while the member serves no state, as in a quarantine.
 func (g *Guard) StateVersion() uint32 {
 	if g.version.Load() < fsm.MaxLevel {
 		g.stateNow()

@@ -265,7 +265,7 @@ func FuzzQuery(f *testing.F) {
 			Service: "web", ID: fmt.Sprint(i), Address: address, Port: 80, Tags: []string{"v1", "a.b", `\000`},
 		})
 	}
-	for i, address := range []string{"a..b", `\\`, "http://x"} { // older members accepted such addresses
+	for i, address := range []string{"a..b", `\\`, "http://x"} { // stored registrations may have such addresses
 		data := fmt.Appendf(nil, `{"address":"%s","port":80,"status":"passing"}`, address)
 		if _, err := w.conn.Do(f.Context(), &op.Create{Path: fmt.Sprint("/services/web/old", i), Data: data}); err != nil {
 			f.Fatal(err)

@@ -33,14 +33,8 @@ type dirEntry[T any] struct {
 
 	mu       sync.Mutex // is held during a build, so that one serves all requests after a change
 	value    T
-	from, to op.Zxid // the states for which value is known to be right
-	rights   rights
-}
-
-// rights has what can change the permissions on a node without an event.
-type rights struct {
-	access       *fsm.Access
-	stateVersion uint32
+	from, to op.Zxid     // the states for which value is known to be right
+	access   *fsm.Access // can change the permissions on a node without an event
 }
 
 // Get returns the value for dir in the state v, or reports that it is that of a newer state. build
@@ -50,8 +44,7 @@ func (c *DirCache[T]) Get(v *fsm.View, dir string, build func() (T, int, error))
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
-	now := rights{v.Access(), v.Level()}
-	if e.rights == now && c.unchanged(v, dir, e.to) {
+	if e.access == v.Access() && c.unchanged(v, dir, e.to) {
 		e.to = max(e.to, v.Zxid())
 		return e.value, e.from > v.Zxid(), nil
 	}
@@ -61,7 +54,7 @@ func (c *DirCache[T]) Get(v *fsm.View, dir string, build func() (T, int, error))
 		c.resize(dir, e, 0)
 		return value, false, err
 	}
-	e.value, e.rights = value, now
+	e.value, e.access = value, v.Access()
 	e.from, e.to = v.Zxid(), v.Zxid()
 	c.resize(dir, e, bytes)
 	return value, false, nil

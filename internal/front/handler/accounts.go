@@ -68,7 +68,9 @@ func PutAccount(ctx context.Context, x Request, in *spec.AccountSettings) (*spec
 	if in.Rate != nil {
 		account.Rate, set.Rate = int32(*in.Rate), int32(*in.Rate)
 	} else if x.State().Level() >= stateversion.KeptSettings {
-		set.Rate = -1 // the rate that was read could undo a concurrent change
+		// The rate that was read could undo a concurrent change. Below this state version,
+		// members of release 0.11 may run, and they refuse -1.
+		set.Rate = -1
 	}
 	_, err := x.Do(ctx, set)
 	return newAccount(x, account), errcode.Explain(err, op.BadRequest, badName, in.Account)
@@ -76,7 +78,6 @@ func PutAccount(ctx context.Context, x Request, in *spec.AccountSettings) (*spec
 
 // LimitAccount answers spec.LimitAccount.
 func LimitAccount(ctx context.Context, x Request, in *spec.AccountLimits) (*spec.Account, error) {
-
 	account, _ := x.State().Access().Account(in.Account)
 	account.Name = in.Account
 	out, rate := newAccount(x, account), int64(account.Rate)

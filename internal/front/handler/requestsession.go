@@ -47,7 +47,7 @@ type requestSession struct {
 }
 
 // ExpectWait implements lock.Expecter.
-func (c *Conn) ExpectWait() { c.claim.expectsWait = c.claim.active }
+func (c *Conn) ExpectWait() { c.claim.expectsWait = c.claim.id != 0 }
 
 // mayOpen reports whether the request has no request session, and needs one to wait.
 func (c *Conn) mayOpen() bool {

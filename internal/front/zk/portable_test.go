@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/jute"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/protocol/zkclient"
 	"github.com/coord-kv/coord/op"
 )
@@ -43,28 +42,26 @@ func TestPortableSessionOfAnother(t *testing.T) {
 		},
 	} {
 		for _, public := range []bool{false, true} {
-			for _, version := range []uint32{stateversion.PortableOwners - 1, stateversion.PortableOwners} {
-				runAt(t, version, portable, func(w *world) {
-					w.closeCluster()
-					if public {
-						w.rule("/public", op.Read, "world", "anyone")
-					}
-					owner := w.lockHolder()
-					before := w.server.view().Zxid()
-					for range maxAttempts + 1 {
-						misbehave(w.resume(guess(owner)))
-					}
-					stillOpen := owner.keepPinging(2 * timeout)
-					if writes := w.server.view().Zxid() - before; !stillOpen || writes != 0 {
-						w.Fatalf("a caller %s (public rule %t, version %d): the owner is connected: %t, after %d writes; want true and 0", name, public, version, stillOpen, writes)
-					}
-					again := w.resume(owner.Session)
-					again.call(jute.OK, jute.OpAuth, digest(token))
-					owner.expectClosed()
-					again.keepPinging(2 * timeout)
-					again.call(jute.OK, jute.OpDelete, jute.AppendInt(text("/shop"), -1))
-				})
-			}
+			run(t, portable, func(w *world) {
+				w.closeCluster()
+				if public {
+					w.rule("/public", op.Read, "world", "anyone")
+				}
+				owner := w.lockHolder()
+				before := w.server.view().Zxid()
+				for range maxAttempts + 1 {
+					misbehave(w.resume(guess(owner)))
+				}
+				stillOpen := owner.keepPinging(2 * timeout)
+				if writes := w.server.view().Zxid() - before; !stillOpen || writes != 0 {
+					w.Fatalf("a caller %s (public rule %t): the owner is connected: %t, after %d writes; want true and 0", name, public, stillOpen, writes)
+				}
+				again := w.resume(owner.Session)
+				again.call(jute.OK, jute.OpAuth, digest(token))
+				owner.expectClosed()
+				again.keepPinging(2 * timeout)
+				again.call(jute.OK, jute.OpDelete, jute.AppendInt(text("/shop"), -1))
+			})
 		}
 	}
 }
