@@ -7,8 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/budget"
 	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/op"
 )
 
 // small returns a Frontend with 8 MiB for connections and watches, and counts that are out of reach.
@@ -122,6 +124,10 @@ type sizedMember struct {
 }
 
 func (m *sizedMember) StateMemory() int64 { return m.bytes }
+
+func (*sizedMember) ViewNow(op.ReadOptions) (*fsm.View, op.ReadInfo, error, bool) {
+	return fsm.New().View(), op.ReadInfo{}, nil, true
+}
 
 // TestClientsBorrowFromData: clients get what the data leaves free, and keep it. Neither a leak nor a crowd takes all room for writes.
 func TestClientsBorrowFromData(t *testing.T) {
