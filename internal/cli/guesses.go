@@ -187,6 +187,9 @@ var guesses = []guess{
 	{"services register", anyArgument, "", "put -- before a program; an address goes into --address HOST --port PORT"},
 	{"quotas set", "-max-bytes, -bytes", "--hard-bytes SIZE", ""},
 	{"dev, serve", "-data", "--data-dir DIR", ""},
+	{"serve", "-history-size", "--event-history-size SIZE", ""}, // members of release 0.11 accept these three
+	{"serve", "-zk-max-watches", "--max-subscriptions N", ""},
+	{"serve", "-raise-level-after", "--raise-state-version-after DURATION", ""},
 	{"dev, serve", "-p, -port, -bind, -client, -listen-client-urls", "--listen HOST:PORT", ""},
 
 	// Global flags.
