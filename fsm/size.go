@@ -10,13 +10,17 @@ import (
 // The count depends on which nodes are packed, so members may differ in it, and no result may depend on it.
 
 // Size returns the memory that the state takes, in constant time.
-func (s *state) Size() int64 { return s.memory() }
+func (s *state) Size() int64 {
+	a := s.access
+	others := s.quotas.Len() + s.prefixSizes.Len() + s.terms.Len() +
+		a.accounts.Len() + a.owners.Len() + a.rules.Len() + a.grants.Len() + a.prefixes.Len()
+	records := sessionBytes*int64(s.sessions.Len()) + aclRecordBytes*int64(s.nodes.acls.Len()) + otherBytes*int64(others)
+	// The counts of responses and texts have no allowance for the allocator.
+	return s.nodeMemory + records + (s.answerBytes+s.textBytes)*5/4
+}
 
-// Memory implements State. An old View keeps at most as much of its own as replaced has grown since.
-func (s *state) Memory() (size, replaced int64) { return s.memory(), s.replacedMemory }
-
-// recordBytes is what a replaced node counts as, without its path and data.
-const recordBytes = 256
+// ReplacedSize implements State. An old View keeps at most as much of its own as this has grown since.
+func (s *state) ReplacedSize() int64 { return s.replacedMemory }
 
 // The memory of a record without its strings, including its part of the tables and indexes.
 const (
@@ -29,15 +33,6 @@ const (
 	aclRecordBytes  = 128
 	otherBytes      = 192 // a quota, a term, an account, a token, a rule, or an entry of a rule
 )
-
-func (s *state) memory() int64 {
-	a := s.access
-	others := s.quotas.Len() + s.prefixSizes.Len() + s.terms.Len() +
-		a.accounts.Len() + a.owners.Len() + a.rules.Len() + a.grants.Len() + a.prefixes.Len()
-	records := sessionBytes*int64(s.sessions.Len()) + aclRecordBytes*int64(s.nodes.acls.Len()) + otherBytes*int64(others)
-	// The counts of responses and texts have no allowance for the allocator.
-	return s.nodeMemory + records + (s.answerBytes+s.textBytes)*5/4
-}
 
 // memory returns what the node takes in the table, with its entries in all indexes. It reads only fields that a checkpoint has, so
 // a node counts the same when it is removed as when it was added.

@@ -98,7 +98,7 @@ func grow(t *testing.T, next growth, size int64) *machine {
 	m := initial()
 	m.Apply(&op.Batch{Requests: []*op.Request{{Op: &op.SetLevel{Level: MaxLevel}}}})
 	var session op.SessionID
-	for i := 0; m.memory() < size; i++ {
+	for i := 0; m.Size() < size; i++ {
 		if i%25 == 0 {
 			m.View()
 		}
@@ -125,7 +125,7 @@ func checkSize(t *testing.T, next growth) {
 	before := heap()
 	check := func(how string, m *machine) {
 		t.Helper()
-		ratio := float64(heap()-before) / float64(m.memory())
+		ratio := float64(heap()-before) / float64(m.Size())
 		t.Logf("%s: %.2f", how, ratio)
 		if ratio < 0.6 || ratio > 1.3 {
 			t.Errorf("a %s state takes %.2f times its count, want 0.6 to 1.3", how, ratio)
@@ -178,7 +178,7 @@ func TestReplacedMemory(t *testing.T) {
 		{&op.Delete{Path: "/a", If: op.Always}, 2},
 	} {
 		m.Apply(&op.Batch{Requests: []*op.Request{{Op: step.op}}})
-		if _, replaced := m.Memory(); replaced/int64(len(value)) != step.want {
+		if replaced := m.ReplacedSize(); replaced/int64(len(value)) != step.want {
 			t.Errorf("after %s, %d bytes count as replaced, want %d values", step.op.Verb(), replaced, step.want)
 		}
 	}

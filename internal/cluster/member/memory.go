@@ -17,11 +17,11 @@ func (m *Member) SetBorrowed(bytes int64) {
 }
 
 // StateMemory returns the bytes that the published state takes, or 0 while the member loads it.
-func (m *Member) StateMemory() (size int64) {
+func (m *Member) StateMemory() int64 {
 	if r := m.replica.Load(); r != nil {
-		size, _ = r.Published().View.Memory()
+		return r.Published().View.Size()
 	}
-	return size
+	return 0
 }
 
 // twoStatesFit is Disk.TwoStatesFit.

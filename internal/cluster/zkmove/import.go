@@ -128,7 +128,7 @@ func (j *job) convert() (*fsm.Machine, error) {
 		}
 	}
 
-	j.report.Size, _ = m.Memory() // unlike Size, this is the count of the state version after a restore
+	j.report.Size = m.Size()
 	j.report.Memory = budget.MemoryFor(j.report.Size)
 	return m, nil
 }

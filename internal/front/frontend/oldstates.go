@@ -57,7 +57,7 @@ func (o *OldStates) replaced() int64 {
 	if v == nil {
 		return -1
 	}
-	_, replaced := v.Memory()
+	replaced := v.ReplacedSize()
 	return replaced
 }
 
