@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	unknownSequence = "unknown"     // the next_sequence of a node that release 0.4 has deleted
+	unknownSequence = "unknown"     // the next_sequence of a deleted node whose journal record lacks it
 	maxNextSequence = 9_000_000_000 // see op.RaiseSequence
 )
 

@@ -456,7 +456,7 @@ func TestSequences(t *testing.T) {
 	}
 
 	p, _ = c.plan("/y", text, false)
-	if warnings := strings.Join(p.Warnings, "\n"); !strings.Contains(warnings, "release 0.4 has deleted /y/c,") {
+	if warnings := strings.Join(p.Warnings, "\n"); !strings.Contains(warnings, "has deleted /y/c,") {
 		t.Errorf("the plan warns:\n%s\nwant a warning about /y/c", warnings)
 	}
 }

@@ -243,7 +243,7 @@ func (s *state) normalize() {
 		}
 	}
 	rank(ballots, 1)
-	rank(zxids, 2) // 1 stands for the files that an import of release 0.5 has left
+	rank(zxids, 2) // 1 stands for the data that an import of release 0.5 has left
 }
 
 // rank renumbers the values from least on, and keeps their order.
