@@ -38,7 +38,8 @@ func TestWhereTeamDiffers(t *testing.T) {
 	}
 }
 
-// TestRefusalIsStored: a retry doesn't act on a later state, also if the caller can't read the root.
+// TestRefusalIsStored: a retry doesn't act on a later state, also if the caller can't read the
+// root.
 func TestRefusalIsStored(t *testing.T) {
 	f := newClosed(t)
 	f.administer(&op.SetRule{Path: "/counters/n", ACL: teamRights})

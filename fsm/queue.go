@@ -117,8 +117,8 @@ func (s *state) rankItems(queue string, auth []op.Identity) op.Result {
 	return peek.Result()
 }
 
-// receive writes the nodes of a receipt, with the checks of rights and quotas of ordinary writes. It
-// may fail after a change, so only a transaction can contain it.
+// receive writes the nodes of a receipt, with the checks of rights and quotas of ordinary writes.
+// It may fail after a change, so only a transaction can contain it.
 func (m *machine) receive(c *caller, x *op.Receive) op.Result {
 	queue, dir, _ := queuenode.Split(x.Queue + queuenode.Items)
 	switch {

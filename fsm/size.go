@@ -19,7 +19,8 @@ func (s *state) Size() int64 {
 	return s.nodeMemory + records + (s.answerBytes+s.textBytes)*5/4
 }
 
-// ReplacedSize implements State. An old View keeps at most as much of its own as this has grown since.
+// ReplacedSize implements State. An old View keeps at most as much of its own as this has grown
+// since.
 func (s *state) ReplacedSize() int64 { return s.replacedMemory }
 
 // The memory of a record without its strings, including its part of the tables and indexes.

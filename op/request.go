@@ -37,8 +37,8 @@ type Batch struct {
 	Age      uint64 // milliseconds since the leader proposed or received the previous batch, by its monotonic clock
 	Requests []*Request
 
-	// Earliest and Latest are bounds of the time of this batch by the wall clocks of a majority, or 0
-	// if there is none. TTL nodes count the time from Latest of one batch to Earliest of the next
+	// Earliest and Latest are bounds of the time of this batch by the wall clocks of a majority, or
+	// 0 if there is none. TTL nodes count the time from Latest of one batch to Earliest of the next
 	// if that is longer than Age.
 	Earliest, Latest Time
 }

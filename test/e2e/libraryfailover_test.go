@@ -78,7 +78,8 @@ func libraryUselessProbes(s *stage) {
 	}
 }
 
-// libraryStaleMember has members that refuse without closing the connection, as they do behind a proxy.
+// libraryStaleMember has members that refuse without closing the connection, as they do behind a
+// proxy.
 func libraryStaleMember(s *stage) {
 	var stale sync.Map // by the client's address
 	var cutOff, noQuorum atomic.Bool

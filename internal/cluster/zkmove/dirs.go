@@ -96,8 +96,8 @@ func readProperties(name string) (map[string]string, error) {
 		return nil, unreadable(name, err)
 	}
 
-	// Java's properties are Latin-1, and a running ZooKeeper's file mustn't be refused for a comment.
-	// So invalid bytes become U+FFFD here, and readConfig refuses a path that has one.
+	// Java's properties are Latin-1, and a running ZooKeeper's file mustn't be refused for a
+	// comment. So invalid bytes become U+FFFD here, and readConfig refuses a path that has one.
 	var text string
 	lenient := transform.Chain(unicode.BOMOverride(transform.Nop), unicode.UTF8.NewDecoder())
 	if raw, _, err = transform.Bytes(lenient, raw); err == nil {

@@ -107,7 +107,8 @@ func firstOp(t *testing.T, d *memDisk, skip int) op.Op {
 	return nil
 }
 
-// For a day after their own upgrade, members of the previous release serve a version below the floor.
+// For a day after their own upgrade, members of the previous release serve a version below the
+// floor.
 func TestNewMemberAsksPreviousReleaseForFloor(t *testing.T) {
 	c := clusterAt(t, floor-1)
 	c.install(floor-1, floor, 1, 2, 3)

@@ -17,8 +17,8 @@ import (
 // highest version that all its members support.
 //
 // A state below the floor (Config.MinLevel) is replayed by its own rules, but never served. The
-// leader's first proposal raises it to the floor, which all members in the support window can apply.
-// A migration at the start wouldn't do: a stopped member doesn't know how much of its log is
+// leader's first proposal raises it to the floor, which all members in the support window can
+// apply. A migration at the start wouldn't do: a stopped member doesn't know how much of its log is
 // committed, so members would change their rules at different entries.
 //
 // A member that doesn't support the version of the state stops. It isn't a candidate either, because it couldn't lead.
@@ -138,7 +138,8 @@ func (u *upgrade) upgradeRequest(payload []byte) error {
 	return nil
 }
 
-// iterate raises the state versions that can't wait: that of a new cluster, and one below the floor.
+// iterate raises the state versions that can't wait: that of a new cluster, and one below the
+// floor.
 func (u *upgrade) iterate() {
 	c := u.c
 	u.newCluster = u.newCluster && u.c.machine.Level() < u.c.cfg.MaxLevel
@@ -149,8 +150,8 @@ func (u *upgrade) iterate() {
 		if u.common() != 0 || u.waitedTicks >= c.cfg.ElectionTicks {
 			u.raise(u.commonToConnected())
 		}
-	// Until a leader has applied the entries of earlier terms, its state may only be behind. It waits
-	// for the reaper too, whose deletions would otherwise be queued ahead of the raise.
+	// Until a leader has applied the entries of earlier terms, its state may only be behind. It
+	// waits for the reaper too, whose deletions would otherwise be queued ahead of the raise.
 	case u.belowFloor() && c.leading && !c.reaper.holdsWrites():
 		u.raise(c.cfg.MinLevel)
 	}
@@ -170,7 +171,8 @@ func (u *upgrade) askForFloor() {
 // a new member.
 func (u *upgrade) belowFloor() bool { return u.c.machine.Level() < u.c.cfg.MinLevel }
 
-// holdsRequests reports whether requests have to wait, because they could be decided below the floor.
+// holdsRequests reports whether requests have to wait, because they could be decided below the
+// floor.
 func (u *upgrade) holdsRequests() bool { return u.belowFloor() && u.proposed == 0 }
 
 // reason says what a member waits for whose state is below the floor.

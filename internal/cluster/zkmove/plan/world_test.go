@@ -167,7 +167,8 @@ func (w *world) settle(carried ...*data) {
 // protected reports whether the script has had the chance to fence ZooKeeper, and the operator hasn't accepted a loss.
 func (w *world) protected() bool { return !w.accepted && !w.unfencedImport() }
 
-// unfencedImport reports whether the servers still have the data that release 0.5 left at an import.
+// unfencedImport reports whether the servers still have the data that release 0.5 left at an
+// import.
 func (w *world) unfencedImport() bool {
 	return w.where(func(m *machine) bool { return m.zk.at == 1 && !m.zkFenced }) != 0
 }
