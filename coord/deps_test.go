@@ -9,8 +9,9 @@ import (
 	"github.com/coord-kv/coord/test/testenv"
 )
 
-// TestLinksNoServer: a program with the client links nothing of the server, and one module besides coord. On macOS, it also
-// links x/sys, because the standard library has no clock there that continues while the machine sleeps.
+// TestLinksNoServer: a program with the client links nothing of the server, and two modules besides
+// coord. On macOS, it also links x/sys, because the standard library has no clock there that
+// continues while the machine sleeps.
 func TestLinksNoServer(t *testing.T) {
 	testenv.NeedProcesses(t)
 	out, err := exec.Command("go", "list", "-deps", ".").Output()
@@ -29,6 +30,7 @@ func TestLinksNoServer(t *testing.T) {
 		switch {
 		case ours && (allowed[name] || strings.HasPrefix(name, "internal/recipe/") || strings.HasPrefix(name, "internal/protocol/")):
 		case strings.HasPrefix(pkg, "github.com/gorilla/websocket"):
+		case strings.HasPrefix(pkg, "golang.org/x/text/"): // decodes token and PEM files
 		case pkg == "golang.org/x/sys/unix" && runtime.GOOS == "darwin":
 		case strings.HasPrefix(pkg, "vendor/golang.org/"): // of the standard library
 		case strings.Contains(first, "."):

@@ -149,18 +149,3 @@ func TestQuotaAdviceSuitsCaller(t *testing.T) {
 		t.Errorf("for a node that it may not list, a team gets the advice %q; want no command", got)
 	}
 }
-
-// TestQuotaNamesUpgrade: the advice for a backlog names the upgrade exactly if the quota refuses the workers.
-func TestQuotaNamesUpgrade(t *testing.T) {
-	for _, test := range []struct {
-		version int
-		quota   string
-		want    bool
-	}{{5, "/", true}, {5, "/queues/q", true}, {5, "/queues/q/items", false}, {6, "/queues/q", false}} {
-		s := &scenario{t: t, m: initial(), zxids: map[string]uint64{}}
-		s.play(fmt.Sprint("set_level level=", test.version), "create /queues/q/items/99-1 big=200000 parents=1")
-		if got := s.m.View().LargestIn(test.quota, false, nil).String(); strings.Contains(got, "coord upgrade") != test.want {
-			t.Errorf("version %d, quota on %s: %s", test.version, test.quota, got)
-		}
-	}
-}

@@ -96,8 +96,7 @@ func (r *rig) removeSome(root string) {
 }
 
 func (r *rig) reader() *past.Reader {
-	alone := func(context.Context, string, bool) (string, history.Moment) { return "", history.Moment{} }
-	return &past.Reader{Journal: r.journal, View: r.View(), Memory: r.memory, Further: alone}
+	return &past.Reader{Journal: r.journal, View: r.View(), Memory: r.memory}
 }
 
 func (r *rig) undoOf(tree *past.Tree, err error) (*undo.Undo, error) {
