@@ -22,7 +22,7 @@ func TestScriptKeepsZooKeeperIfTheMembersHaveNoRoom(t *testing.T) {
 
 	for _, command := range []string{"standby", "import"} {
 		out, err := s.shell("bash move.sh " + command)
-		const cause = "the data takes 1.5 MiB, which is the memory limit of member zookeeper1"
+		const cause = "the data takes 1.5 MiB, and has reached the memory limit of member zookeeper1"
 		if err == nil || !strings.Contains(out, cause) || strings.Contains(out, "stopping ZooKeeper") {
 			t.Errorf("move.sh %s: %v, want a failure with %q before ZooKeeper stops:\n%s", command, err, cause, out)
 		}

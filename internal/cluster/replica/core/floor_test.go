@@ -140,6 +140,25 @@ func TestNewMemberAsksPreviousReleaseForFloor(t *testing.T) {
 	}
 }
 
+// The raise would stop the writes at all members, although those of the previous release are healthy.
+func TestNewMemberDoesNotAskForFloorAboveMaxData(t *testing.T) {
+	c := clusterAt(t, floor-1)
+	c.do(1, &op.Create{Path: "/large", Data: make([]byte, 200_000)})
+	c.install(floor-1, floor, 1, 2, 3)
+	leader := c.another(0)
+	newest := leader%3 + 1
+	c.disks[newest].cfg.MaxData = 100_000
+	c.install(floor, fsm.MaxLevel, newest)
+	c.ticks(10)
+	if s := c.cores[newest].Status(); s.Ready || s.Level != floor-1 || !strings.Contains(s.Reason, "--max-data") {
+		t.Errorf("ready %t, state version %d, reason %q; want it to wait for a higher max-data", s.Ready, s.Level, s.Reason)
+	}
+
+	c.do(leader, &op.Delete{Path: "/large", If: op.Always})
+	c.ticks(5)
+	c.expectReadyAt(floor)
+}
+
 // The way back to the previous release stays open, although a new member starts below the floor.
 func TestReplayFromBelowFloorRaisesNothing(t *testing.T) {
 	c := clusterAt(t, floor)

@@ -185,7 +185,7 @@ func (m *memory) why() string {
 	size, name := phrase.Mebibytes(m.c.machine.Size()), m.c.Name(m.lowest)
 	switch {
 	case m.lowest != m.c.cfg.Self: // its frame has no reason
-		return fmt.Sprintf("the data takes %s, which is the memory limit of member %s (--max-data, or less while its memory is used up "+
+		return fmt.Sprintf("the data takes %s, and has reached the memory limit of member %s (--max-data, or less while its memory is used up "+
 			"or its clients need a part): make the data smaller, raise the limit, or end clients that leak there; writes then continue", size, name)
 	case m.usedUp && m.reason == condition.MemoryUsedByClients:
 		return fmt.Sprintf("the memory of member %s is used up (%s in use, and connections and watches count as %s): end some clients, or add "+
@@ -197,6 +197,6 @@ func (m *memory) why() string {
 		return fmt.Sprintf("the data takes %s, and the connections and watches at member %s take %s of its --max-data: make the data smaller, "+
 			"end some clients, or add memory; writes then continue", size, name, phrase.Mebibytes(m.borrowed))
 	}
-	return fmt.Sprintf("the data takes %s, which is the memory limit of member %s (--max-data): make the data smaller, or raise the limit; writes then "+
+	return fmt.Sprintf("the data takes %s, and has reached the memory limit of member %s (--max-data): make the data smaller, or raise the limit; writes then "+
 		"continue", size, name)
 }
