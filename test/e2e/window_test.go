@@ -43,6 +43,7 @@ func TestOlderReleases(t *testing.T) {
 			expectClientsRefuse(t, n[0])
 
 			n[0].terminate()
+			expectOutput(t, 1, "a member runs, but its release is too old", nil, binary, "status", "-e", n[0].http+","+n[1].http)
 			n[0].program = binary
 			c.start(n[0])
 			pollUntil(t, "the new member to report the old ones", func() bool {
@@ -72,6 +73,7 @@ func TestOlderReleases(t *testing.T) {
 			c.sameState(support.OldestVersion)
 			expectOutput(t, 0, "yes", nil, binary, "get", "/kept", "-e", n[0].http)
 			expectCommandsWork(t, binary, n[0])
+			expectOutput(t, 0, "release "+support.OldestRelease+" can start again", nil, binary, "status", "-e", n[0].http)
 			expectOutput(t, 0, "the state has version", nil, binary, "upgrade", "-e", n[0].http)
 			pollUntil(t, "the new state version", func() bool { return n[2].status(t).StateLevel == int(fsm.MaxLevel) })
 		})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/internal/protocol/support"
 )
 
 // stateLines describes the replicated state.
@@ -53,6 +54,10 @@ func nextVersion(r *health.Report) string {
 	case u.In == "":
 		return fmt.Sprintf("; version %d is held back, and coord doctor says why", u.Level)
 	default:
-		return fmt.Sprintf("; version %d follows in %s, or now by coord upgrade. Until then the old release can start again", u.Level, u.In)
+		previous := "the previous release"
+		if r.State.Version == support.OldestVersion {
+			previous = "release " + support.OldestRelease // the members may have skipped it
+		}
+		return fmt.Sprintf("; version %d follows in %s, or now by coord upgrade. Until then %s can start again", u.Level, u.In, previous)
 	}
 }

@@ -29,8 +29,10 @@ func Judge(reports []*Report, silent []Silent) *Report {
 		r.Voters = 0
 		r.Needed = 0
 		why := silent[0].Code
-		if !why.Runs() && slices.ContainsFunc(silent, func(s Silent) bool { return s.Code == endpoint.Starting }) {
-			why = endpoint.Starting // it names the members that it waits for
+		for _, sign := range []endpoint.Failure{endpoint.Starting, endpoint.TooOld} { // of a member that runs
+			if !why.Runs() && slices.ContainsFunc(silent, func(s Silent) bool { return s.Code == sign }) {
+				why = sign
+			}
 		}
 		r.Meaning, r.Next = []string{withoutAnswer(why)}, why.Advice()
 		return r
