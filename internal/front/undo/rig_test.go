@@ -11,7 +11,6 @@ import (
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/internal/front/past"
 	"github.com/coord-kv/coord/internal/front/undo"
-	"github.com/coord-kv/coord/internal/protocol/history"
 	"github.com/coord-kv/coord/internal/recipe/recipetest"
 	"github.com/coord-kv/coord/op"
 )
