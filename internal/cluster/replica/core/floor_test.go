@@ -140,7 +140,8 @@ func TestNewMemberAsksPreviousReleaseForFloor(t *testing.T) {
 	}
 }
 
-// The raise would stop the writes at all members, although those of the previous release are healthy.
+// The raise would stop the writes at all members, although those of the previous release are
+// healthy.
 func TestNewMemberDoesNotAskForFloorAboveMaxData(t *testing.T) {
 	c := clusterAt(t, floor-1)
 	c.do(1, &op.Create{Path: "/large", Data: make([]byte, 200_000)})

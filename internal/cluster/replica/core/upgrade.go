@@ -163,8 +163,8 @@ func (u *upgrade) iterate() {
 func (u *upgrade) askForFloor() {
 	c := u.c
 	leader := c.contacts.of(c.lead)
-	// That release counts old data as smaller, and holds the version back if writes would then fail.
-	// While it serves, the upgrade had better stop at this member.
+	// That release counts old data as smaller, and holds the version back if writes would then
+	// fail. While it serves, the upgrade had better stop at this member.
 	fits := c.applied >= leader.Index && !c.memory.full()
 	if leader.Speaks == c.cfg.MinLevel && leader.Level < c.cfg.MinLevel && fits {
 		c.send(c.lead, true, FrameUpgrade, nil)
@@ -188,8 +188,9 @@ func (u *upgrade) reason() string {
 	case u.newCluster:
 		return "the new cluster is choosing its state version"
 	case c.memory.full():
-		return fmt.Sprintf("in state version %d, the data would take %s, which exceeds --max-data: raise that on all members, or delete data",
-			c.cfg.MinLevel, phrase.Mebibytes(c.machine.Size()))
+		return fmt.Sprintf("in state version %d, the data would take %s, which exceeds --max-data: "+
+			"delete data, or start release %s here again and raise the limit on all members",
+			c.cfg.MinLevel, phrase.Mebibytes(c.machine.Size()), support.OldestRelease)
 	}
 	return fmt.Sprintf("waiting for state version %d, which needs release %s or later on all members", c.cfg.MinLevel, support.OldestRelease)
 }
