@@ -241,7 +241,7 @@ func (l *load) write(ctx context.Context, path string, at int) {
 	}
 }
 
-// await waits for so many more acknowledged writes.
+// await waits until this number of further writes is acknowledged.
 func (l *load) await(more int) {
 	count := func() int {
 		l.mu.Lock()
