@@ -31,11 +31,7 @@ func TestServeHangup(t *testing.T) {
 		{"dev", "--memory", "--log-level", "debug"},
 	} {
 		p := &process{http: testenv.FreeAddr(t)}
-		if command[0] == "serve" {
-			command = append(command, "--listen", p.http)
-		} else {
-			command = append(command, "--port", p.http[len("127.0.0.1:"):])
-		}
+		command = append(command, "--listen", p.http)
 		p.cmd = exec.Command(binary, command...)
 		p.cmd.Stderr = broken(t)
 		if err := p.cmd.Start(); err != nil {
