@@ -24,6 +24,7 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
+	"github.com/coord-kv/coord/watch"
 )
 
 // fourMbit puts a link of 4 Mbit/s before a connection. Its buffers are those of Linux: up to 4 MiB
@@ -296,6 +297,47 @@ func TestPongOvertakesBulk(t *testing.T) {
 			}
 		}
 		t.Error("the pong behind 50 reads isn't among the first 20 messages")
+	})
+}
+
+// A holder may lose its node before its watch has begun. No download comes between the start of the
+// watch and that news, because pongs would let the holder go on working meanwhile.
+func TestEarlyLossFollowsStartOfWatch(t *testing.T) {
+	slowBubble(t, 1, 1e5, func(t *testing.T, cluster *coordtest.Cluster) {
+		c := cluster.Client(t)
+		granted := ok(c.Create(t.Context(), "/grant", nil))(t).Stat.Czxid
+		if err := c.Delete(t.Context(), "/grant"); err != nil {
+			t.Fatal(err)
+		}
+
+		ws := dialSlowly(t, cluster, "coord.v1.bin")
+		b := frame.Append(nil, &frame.Hello{ID: 1})
+		for i := range uint64(50) {
+			b = frame.Append(b, &frame.Read{ID: 3 + i, Op: &op.Get{Path: "/bulk/0"}})
+		}
+		ws.WriteMessage(websocket.BinaryMessage, b)
+		holder := &frame.Watch{ID: 2, Path: "/grant", Types: watch.TypesOf(op.Deleted), Start: frame.FromSince, Since: granted}
+		time.AfterFunc(time.Second, func() { ws.WriteMessage(websocket.BinaryMessage, frame.Append(nil, holder)) })
+
+		for began := false; ; {
+			_, message, err := ws.ReadMessage()
+			if err != nil {
+				t.Fatal(err)
+			}
+			frames := frame.FromServer(message)
+			for f, err := frames.Next(); err != io.EOF; f, err = frames.Next() {
+				if err != nil {
+					t.Fatal(err)
+				}
+				if began {
+					if f.Kind() != frame.KindEvents {
+						t.Errorf("a %v follows the start of the watch, want its event", f.Kind())
+					}
+					return
+				}
+				began = f.Kind() == frame.KindWatching
+			}
+		}
 	})
 }
 

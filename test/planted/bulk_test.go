@@ -3,6 +3,9 @@ package planted
 // Bugs by which a client's own load harms it.
 func init() {
 	bugs = append(bugs, []bug{
+		{"bulk-delays-early-loss", "a download comes between the start of a holder's watch and its event", []edit{
+			{"internal/front/ws/batch.go", `w != nil && w.ofHolder()`, `w != nil && false`},
+		}, "coord:EarlyLoss"},
 		{"bulk-hides-loss", "a holder's reads wait behind a download, while its session is confirmed", []edit{
 			{"coord/conn.go", `ofRecipe: true`, `ofRecipe: false`},
 		}, "coord"},

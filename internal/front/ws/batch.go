@@ -119,6 +119,11 @@ func (c *conn) sendQueue(q *queue, last bool) error {
 		if c.postponeAnswer(r) {
 			continue
 		}
+		// A holder may have lost its node before its watch begins. In the next queue, that news
+		// would come one large message after the pongs of this one.
+		if w := r.watch; w != nil && w.ofHolder() {
+			q.ready = append(q.ready, w)
+		}
 		if err := c.answer(r); err != nil {
 			return err
 		}
