@@ -46,7 +46,8 @@ func checkRequired(t *testing.T, dir string) {
 	for _, m := range regexp.MustCompile(`(?m)^(?:require)?\s+(\S+) v`).FindAllStringSubmatch(string(text), -1) {
 		got = append(got, m[1])
 	}
-	if want := []string{"github.com/coord-kv/coord", "github.com/gorilla/websocket", "golang.org/x/sys"}; !slices.Equal(got, want) {
+	want := []string{"github.com/coord-kv/coord", "github.com/gorilla/websocket", "golang.org/x/sys", "golang.org/x/text"}
+	if !slices.Equal(got, want) {
 		t.Errorf("the program needs the modules %q, not %q:\n%s", got, want, text)
 	}
 }

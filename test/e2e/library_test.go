@@ -63,7 +63,6 @@ func TestLanguagesCalls(t *testing.T) {
 		{"unknown-outcome", "", libraryUnknownOutcome},
 		{"keys", "", libraryKeys},
 		{"keys-replaced", "", libraryKeysReplaced},
-		{"keys-before-upgrade", "", libraryKeysBeforeUpgrade},
 		{"lock", "", libraryLock},
 		{"long-wait", "", libraryLongWait},
 		{"ended-wait", "", libraryEndedWait},

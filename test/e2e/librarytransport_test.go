@@ -246,13 +246,6 @@ func libraryKeysReplaced(s *stage) {
 	s.awaitLeaseEnd(first)
 }
 
-func libraryKeysBeforeUpgrade(s *stage) {
-	write := s.keyedWriter("/v1/cluster", "state_level", 7)
-	if lease := write(); lease != "" {
-		s.t.Errorf("at state version 7, a write has the lease %s; want none", lease)
-	}
-}
-
 // keyedWriter starts a client for which a field of a route's responses is replaced. The function
 // makes a write, and returns the lease of its key.
 func (s *stage) keyedWriter(path, field string, value any) func() string {

@@ -89,8 +89,8 @@ func (g recipeGuide) playElection() {
 		return term
 	}
 
-	// A library reads the cluster's status between its check of the grant and its first write.
-	first, resume := g.runUntil("GET /v1/cluster")
+	// The program learns of its term only after that has ended.
+	first, resume := g.runUntil("POST /v1/elections/scheduler")
 	g.expireHolders()
 	resume()
 	term := orPanic(strconv.ParseUint(awaitPlan(), 10, 64))

@@ -69,6 +69,14 @@ func (b interrupted) DoLater(r *op.Request, done func(*op.Result)) func() bool {
 	return b.Backend.DoLater(r, done)
 }
 
+func (b interrupted) NewSubmitter(done func(*op.Result)) frontend.Submitter {
+	submit := b.Backend.NewSubmitter(done)
+	return func(r op.Request) func() bool {
+		b.before(r.Op)
+		return submit(r)
+	}
+}
+
 func (b interrupted) before(o op.Op) {
 	cleansUp := o.Verb() == op.VerbCloseSession && b.w.proposals.Load() > 0
 	if !cleansUp && b.w.proposals.Add(1) == b.w.raceAt.Load() {
