@@ -410,3 +410,23 @@ func TestEventsTakeTurnsWithBulk(t *testing.T) {
 		}
 	})
 }
+
+// The watch of a new holder doesn't wait for a download that has filled the pipeline.
+func TestLossOfGrantFromFullPipeline(t *testing.T) {
+	const ttl = 5 * time.Second
+	slowBubble(t, 1, 1e5, func(t *testing.T, cluster *coordtest.Cluster) {
+		s := ok(linkTo(t, cluster, 0, fourMbit).Session(t.Context(), coord.TTL(ttl)))(t)
+		for range 2000 {
+			go s.Get(t.Context(), "/bulk/0")
+		}
+		time.Sleep(2 * time.Second)
+		held := ok(lock.New(s, "x").Lock(t.Context()))(t).Context()
+
+		breakIt := &coord.Request{Method: "DELETE", Path: "/v1/locks/x", Query: url.Values{"force": {""}}}
+		ok(cluster.Client(t).Do(t.Context(), breakIt))(t)
+		time.Sleep(ttl)
+		if held.Err() == nil {
+			t.Error("the holder still works a timeout after the break")
+		}
+	})
+}
