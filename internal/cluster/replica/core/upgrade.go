@@ -143,7 +143,6 @@ func (u *upgrade) upgradeRequest(payload []byte) error {
 // floor.
 func (u *upgrade) iterate() {
 	c := u.c
-	u.newCluster = u.newCluster && u.c.machine.Level() < u.c.cfg.MaxLevel
 	switch {
 	case !c.isLeader() || c.quarantine.halted():
 	case u.newCluster:
