@@ -50,6 +50,7 @@ type Gate struct {
 	Client  int
 	Session op.SessionID
 	Barrier string
+	From    op.Zxid // the newest state that the client had seen before
 	Zxid    op.Zxid // state in which the client was told that the barrier is lifted, or 0
 	Over    bool    // the client has stopped waiting
 }
@@ -295,17 +296,27 @@ func (p *Passage) check(rounds map[op.Zxid]*round) error {
 	return nil
 }
 
-// Gates checks that no client passed a barrier in a state in which it was closed, and that no client is still waiting
-// at the end for an open one.
+// Gates checks that no client passed a barrier that was closed during its whole wait, and that no
+// client is still waiting at the end for an open one.
 func Gates(h *History) error {
 	at := map[op.Zxid][]*Gate{}
 	for _, g := range h.Small.Gates {
 		at[g.Zxid] = append(at[g.Zxid], g)
 	}
 	ns := NewNamespace()
+	closed, liftedAt := map[string]bool{}, map[string]op.Zxid{}
+	for _, g := range h.Small.Gates {
+		closed[g.Barrier] = false
+	}
 	for d := range h.Replay(ns) {
+		for barrier, was := range closed {
+			closed[barrier] = !ns.missing(barrier)
+			if was && !closed[barrier] {
+				liftedAt[barrier] = ns.Zxid()
+			}
+		}
 		for _, g := range at[ns.Zxid()] {
-			if d.Fresh && !ns.missing(g.Barrier) {
+			if d.Fresh && closed[g.Barrier] && liftedAt[g.Barrier] <= g.From {
 				return fmt.Errorf("client %d in %v passed %s at zxid %d, where it was closed", g.Client, g.Session, g.Barrier, g.Zxid)
 			}
 		}

@@ -175,6 +175,12 @@ func TestGates(t *testing.T) {
 	s.rejects(Gates, "client 2 in s-1 waits for /b, which is open")
 	s.create("/b", "")
 	s.accepts()
+
+	lifted := through.Zxid
+	through.Zxid = s.ns.Zxid() // it was lifted and closed again during the wait
+	s.accepts()
+	through.From = lifted
+	s.rejects(Gates, "where it was closed")
 }
 
 func TestMembers(t *testing.T) {

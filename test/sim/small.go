@@ -154,7 +154,7 @@ func (s *conn) useBarrier() {
 		s.waited(b.Lift(s.ctx))
 		return
 	}
-	g := &check.Gate{Client: s.client.id, Session: s.id, Barrier: barrier.Dir + "/" + entry}
+	g := &check.Gate{Client: s.client.id, Session: s.id, Barrier: barrier.Dir + "/" + entry, From: s.seen}
 	s.w.history.Small.Gates = append(s.w.history.Small.Gates, g)
 	ctx, cancel := s.waitContext()
 	defer cancel()
