@@ -131,7 +131,7 @@ func (m *member) start() {
 	if m.process != nil || m.gone {
 		return
 	}
-	if m.stateVersion != 0 && m.w.chance(40) {
+	if m.stateVersion != 0 && m.w.hasOldData() && m.w.chance(40) {
 		m.upgrade()
 	}
 	l := &process{m: m, w: m.w, began: m.w.now, batchAt: m.w.now, access: &diskAccess{d: m.disk}, conditions: map[*condition.Kind]bool{}}

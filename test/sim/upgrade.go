@@ -48,10 +48,18 @@ func (m *member) upgrade() {
 	}
 }
 
+// hasOldData reports whether the first release has written something. Before that, an upgrade would
+// only found a new cluster.
+func (w *world) hasOldData() bool { return len(w.history.Log) >= 10 }
+
 // upgradeMembers kills and upgrades the members that no fault has upgraded, and then raises the
 // state version. If that skips a release, the cluster has no majority for a while.
 func (w *world) upgradeMembers(t *task) {
 	isOld := func(m *member) bool { return m.stateVersion != 0 && !m.gone }
+	for !w.hasOldData() && !w.ending {
+		t.sleep(100 * time.Millisecond)
+	}
+
 	t.sleep(w.between(0, w.profile.Active/3))
 	for slices.ContainsFunc(w.members, isOld) {
 		if m := pick(w, w.members); isOld(m) {
