@@ -123,6 +123,14 @@ func (l *library) refuses(scheme string, all []sharing) {
 	for _, s := range all {
 		path := l.newPath()
 		l.t.Log(s)
+
+		// coord would delete its own directory once that is empty, and kazoo creates one only once.
+		for _, dir := range []string{"/app", path} {
+			if _, err := l.zk.Create(dir, nil, 0, zk.WorldACL(zk.PermAll)); err != zk.ErrNodeExists {
+				must(l.t, err)
+			}
+		}
+
 		holder := l.hold(s.command, path)
 		holder.expect("held")
 		l.send("take", s.recipe, path).expect("refused")
