@@ -109,6 +109,7 @@ type Replica struct {
 	space   diskSpaceTimer
 	refused *refusedWrite // only for the driving goroutine; nil if there is none
 	blocked blockages
+	batch   batchWait     // only for the driving goroutine
 	done    chan struct{} // closed when the loop has ended
 	jobs    Jobs
 	jobsCtx context.Context
@@ -206,7 +207,21 @@ func (r *Replica) iterate(tick bool) error {
 			r.refused.due = true
 		}
 	}
-	return r.work()
+	return r.workOrGather()
+}
+
+// workOrGather is work, but leaves out the proposals while the batch waits for more requests.
+func (r *Replica) workOrGather() error {
+	waiting := r.core.Unproposed()
+	left := r.batch.timeLeft(waiting, time.Now())
+	r.core.SetGathering(left > 0)
+	if left > 0 {
+		r.inbox.wakeAfter(left)
+	}
+
+	err := r.work()
+	r.batch.proposed += max(0, waiting-r.core.Unproposed())
+	return err
 }
 
 // work does what the core asks for, until it has nothing left.
@@ -263,6 +278,8 @@ func (r *Replica) input(in any) {
 	switch in := in.(type) {
 	case *Call:
 		r.core.Submit(in)
+	case endOfWrite:
+		r.batch.endWrite(r.core.Unproposed(), time.Now())
 	case *core.Read:
 		r.core.Read(in)
 	case *core.KeepAlive:

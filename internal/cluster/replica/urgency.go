@@ -20,6 +20,8 @@ const (
 	// patient is a request for a lock that others already wait for. It can share the sync of the next release, which it would
 	// otherwise delay. A timer ends that wait after maxPatience.
 	patient
+	// passive is an input that matters only for later ones.
+	passive
 	numUrgencies
 )
 

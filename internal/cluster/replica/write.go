@@ -37,6 +37,7 @@ func (r *Replica) takeWrite() core.Write {
 		return r.refused.Write
 	}
 	w := r.core.TakeWrite()
+	r.batch.beginWrite()
 	r.archive.installing = w.Install != nil
 	r.tellInbox()
 	return w
@@ -123,5 +124,5 @@ func (r *Replica) written(w core.Write, err error) error {
 	}
 	// After Persisted, because it must not be called while a write runs.
 	r.core.LogRoom(r.opt.Disk.LogRoom())
-	return r.work()
+	return r.workOrGather()
 }

@@ -145,6 +145,7 @@ type Core struct {
 	fatal   error   // why the member must stop; nil if it needn't
 
 	suspended bool // see SetSuspended
+	gathering bool // see SetGathering
 
 	// The leader as of the last call of noticeLeader.
 	lead    uint64
@@ -405,6 +406,17 @@ func (c *Core) SetClock(now Clock) {
 	c.now, c.logReads = now, 0
 }
 
+// SetGathering says whether a leader waits for more requests before it proposes those that it has.
+func (c *Core) SetGathering(gathering bool) { c.gathering = gathering }
+
+// Unproposed returns the number of requests that wait for this member to propose them.
+func (c *Core) Unproposed() int {
+	if !c.isLeader() {
+		return 0
+	}
+	return len(c.requests.unsent) + len(c.requests.queue)
+}
+
 // Ready processes the inputs as far as possible without I/O, and returns the work that has to be done next. Call it until it
 // returns false, before the next input. The package comment explains the order of its steps.
 func (c *Core) Ready(now Clock) (Work, bool) {
@@ -430,7 +442,9 @@ func (c *Core) Ready(now Clock) (Work, bool) {
 	c.reaper.iterate()
 	c.upgrade.iterate()
 	c.membership.iterate()
-	c.requests.iterate()
+	if !c.gathering || !c.isLeader() {
+		c.requests.iterate()
+	}
 	c.handover.iterate()
 	c.reads.iterate()
 	c.ticked = false
