@@ -14,6 +14,7 @@ var workloads = []workload{
 	{"read 64x16", opGet, 64, 16, peers + ",echo,coord-zk," + secured, 1, keys},
 	{"set 64x16", opSet, 64, 16, peers + ",echo,coord-zk," + secured, 1, keys},
 	{"set 64x1", opSet, 64, 1, peers + ",echo,coord-zk," + secured, 1, keys},
+	{"set 8x1", opSet, 8, 1, peers, 1, keys},
 	{"lock+unlock, 16 clients", opLock, 16, 1, peers + ",echo,coord-zk", 1, keys},
 	{"lock+unlock, 1 client", opLock, 1, 1, peers + ",echo", 1, keys},
 	{"one lock, 32 contenders", opHandover, 32, 1, peers + ",echo,coord-zk", 1, keys},
@@ -32,6 +33,7 @@ var workloads = []workload{
 	httpLock,
 	{"3 members: lock+unlock", opLock, 1, 1, peers + ",echo", 3, keys},
 	{"3 members: event to 1000 connections", opFan, 1000, 1, peers + ",coord-tls", 3, keys},
+	{"3 members: create 1x1", opCreate, 1, 1, peers + ",echo", 3, keys},
 }
 
 var (
