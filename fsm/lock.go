@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"iter"
+	"slices"
 	"strings"
 
 	"github.com/coord-kv/coord/fsm/tree"
@@ -99,18 +100,37 @@ func (s *sequenceNodes) without(e *tree.Epoch, path string, n *node) *sequenceNo
 }
 
 // Order yields the sequence nodes of a directory in order.
-func (s *state) Order(dir string) iter.Seq[SequenceNode] {
+func (s *state) Order(dir string) iter.Seq[SequenceNode] { return s.orderFrom(dir, 0) }
+
+func (s *state) orderFrom(dir string, czxid op.Zxid) iter.Seq[SequenceNode] {
 	return func(yield func(SequenceNode) bool) {
 		n, ok := s.nodes.Get(dir)
 		if !ok || n.sequence() == nil {
 			return
 		}
-		for sn := range n.sequence().all.Ascend(SequenceNode{}) {
+		for sn := range n.sequence().all.Ascend(SequenceNode{Czxid: czxid}) {
 			if !yield(sn) {
 				return
 			}
 		}
 	}
+}
+
+// OwnNodes implements State.
+func (s *state) OwnNodes(id op.SessionID, dir string, token op.Zxid) (paths []string) {
+	if token == 0 {
+		session, _ := s.Session(id)
+		return slices.Collect(session.EphemeralsIn(dir))
+	}
+	for sn := range s.orderFrom(dir, token) {
+		if sn.Czxid != token {
+			break
+		}
+		if path := op.Join(dir, sn.Name); id != 0 && s.Owner(path) == id {
+			paths = append(paths, path)
+		}
+	}
+	return paths
 }
 
 // rank returns the position of the node at path. The result is about the directory, so the caller needs permission to

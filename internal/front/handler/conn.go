@@ -3,7 +3,6 @@ package handler
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
@@ -109,13 +108,12 @@ func (c *Conn) Read(ctx context.Context, o op.Op, ro op.ReadOptions) (*op.Result
 }
 
 // Ephemerals returns the session's ephemeral nodes in a directory.
-func (c *Conn) Ephemerals(ctx context.Context, dir string, ro op.ReadOptions) ([]string, error) {
+func (c *Conn) Ephemerals(ctx context.Context, dir string, token op.Zxid, ro op.ReadOptions) ([]string, error) {
 	v, err := c.view(ctx, ro)
 	if err != nil {
 		return nil, err
 	}
-	session, _ := v.Session(c.ID)
-	return slices.Collect(session.EphemeralsIn(dir)), nil
+	return v.OwnNodes(c.ID, dir, token), nil
 }
 
 func (c *Conn) view(ctx context.Context, ro op.ReadOptions) (_ *fsm.View, err error) {

@@ -156,7 +156,7 @@ func deleteOwnNodes(ctx context.Context, x Acquirer, k *grantKind, token op.Zxid
 	caughtUp := op.ReadOptions{Level: op.Eventual, MinZxid: dir.Zxid}
 	paths := k.nodes
 	if paths == nil {
-		if paths, err = x.Ephemerals(ctx, k.dir, caughtUp); err != nil {
+		if paths, err = x.Ephemerals(ctx, k.dir, 0, caughtUp); err != nil {
 			return 0, err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/coord-kv/coord/op"
@@ -112,6 +113,90 @@ func TestManyWaiters(t *testing.T) {
 			}
 			c.check("passing the lock on")
 		})
+	}
+}
+
+// TestManyHolders checks that no holder reads the others, or all of their records, when it arrives,
+// renews or releases, and that the releases leave a short history.
+func TestManyHolders(t *testing.T) {
+	const n = 2 * most
+	for name, c := range map[string]struct {
+		spec       Spec
+		oneSession bool
+		byToken    bool // as over HTTP; the Go client keeps its Grant
+	}{
+		"readers":                {spec: Spec{Mode: Read}, byToken: true},
+		"readers of one session": {spec: Spec{Mode: Read}, byToken: true, oneSession: true},
+		"readers in Go":          {spec: Spec{Mode: Read}},
+		"semaphore":              {spec: Spec{Mode: Slot, Slots: n}, byToken: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, ctx := newWorld(t), t.Context()
+			conns, grants := slices.Repeat([]*conn{w.open()}, n), make([]*Grant, n)
+			each := func(what string, f func(i int) error) {
+				for i := range n {
+					conns[i].nodes = 0
+					if err := f(i); err != nil || conns[i].nodes > 2*most {
+						t.Fatalf("%s: holder %d of %d has read %d nodes, and got the error %v", what, i, n, conns[i].nodes, err)
+					}
+				}
+			}
+
+			each("acquiring", func(i int) error {
+				if !c.oneSession {
+					conns[i] = w.open()
+				}
+				c.spec.Name, c.spec.Owner = "x", fmt.Sprint(i)
+				l, err := NewLock(conns[i], c.spec)
+				if err == nil {
+					grants[i], err = l.Try(ctx)
+				}
+				return err
+			})
+			each("renewing", func(i int) error {
+				_, err := AllHeld(ctx, conns[i], "x", grants[i].Token)
+				return err
+			})
+			each("releasing", func(i int) error {
+				if !c.byToken {
+					return grants[i].Release(ctx)
+				}
+				_, err := Release(ctx, conns[i], "x", grants[i].Token)
+				return err
+			})
+
+			if res := w.machine.View().Read(&op.Exists{Path: historyOf("/locks/x")}, nil); res.Stat.NumChildren > 4*keepRecords {
+				t.Errorf("%d records are kept of %d holders", res.Stat.NumChildren, n)
+			}
+		})
+	}
+}
+
+// TestLongHistory: wherever the numbers of a history have gaps, its latest records are found
+// without reading all others.
+func TestLongHistory(t *testing.T) {
+	for _, runs := range [][]int{ // the numbers of records and of gaps, in turns
+		{3000}, {3000, 100_000}, {3000, 100_000, 1}, {3000, 500, 30, 5000, 30}, {300, 2_100_000_000, 3000},
+	} {
+		w, history := newWorld(t), historyOf("/locks/x")
+		c := w.open()
+		var want []string
+		for i, n := range runs {
+			if i%2 == 1 {
+				next := w.machine.View().NextSequence(history) + uint64(n)
+				w.apply(&op.Request{Op: &op.RaiseSequence{Path: history, Next: next}}, 0)
+				continue
+			}
+			for range n {
+				want = append(want, w.apply(&op.Request{Op: (&waitQueue{dir: "/locks/x"}).recordOp(nil)}, 0).Path)
+			}
+		}
+
+		records, err := latestRecords(t.Context(), c, "/locks/x")
+		found := slices.EqualFunc(records, want[len(want)-keepRecords:], func(n op.Node, path string) bool { return n.Path == path })
+		if err != nil || !found || c.nodes > 3*most {
+			t.Errorf("%v: found the latest records: %t, %v; read %d nodes", runs, found, err, c.nodes)
+		}
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"iter"
 	"math/rand/v2"
-	"slices"
 	"testing"
 
 	"github.com/coord-kv/coord/fsm"
@@ -244,9 +243,8 @@ func (c *conn) Read(_ context.Context, o op.Op, ro op.ReadOptions) (*op.Result, 
 }
 
 // Ephemerals returns the session's nodes in a directory, like a connection inside the server.
-func (c *conn) Ephemerals(_ context.Context, dir string, ro op.ReadOptions) ([]string, error) {
-	s, _ := c.view(ro).Session(c.id)
-	return slices.Collect(s.EphemeralsIn(dir)), nil
+func (c *conn) Ephemerals(_ context.Context, dir string, token op.Zxid, ro op.ReadOptions) ([]string, error) {
+	return c.view(ro).OwnNodes(c.id, dir, token), nil
 }
 
 func (c *conn) Watch(_ context.Context, f watch.Filter, from op.Zxid) (recipe.Events, error) {

@@ -12,9 +12,10 @@ import (
 
 // Owner is a Conn that can list the nodes of its session. With other Conns, all nodes of a directory are searched.
 type Owner interface {
-	// Ephemerals returns the paths of the session's ephemeral nodes that are children of dir. Later reads of any level see no
-	// older state.
-	Ephemerals(ctx context.Context, dir string, ro op.ReadOptions) ([]string, error)
+	// Ephemerals returns the paths of the session's ephemeral nodes that are children of dir: all
+	// of them if token is 0, otherwise the participants with that token. Later reads of any level
+	// see no older state.
+	Ephemerals(ctx context.Context, dir string, token op.Zxid, ro op.ReadOptions) ([]string, error)
 }
 
 // caughtUp returns the Conn for the reads that follow ephemerals. Those of an Owner need no round trip to the leader each.
@@ -80,11 +81,11 @@ func (l *waitQueue) stillHolds(ctx context.Context, name string, granted func() 
 
 // Own returns the participants of the lock or election in dir that belong to the session of c.
 func Own(ctx context.Context, c recipe.Conn, dir string) (holders, waiters []Participant, err error) {
-	return own(ctx, c, dir, linearizable)
+	return own(ctx, c, dir, 0, linearizable)
 }
 
-func own(ctx context.Context, c recipe.Conn, dir string, ro op.ReadOptions) (holders, waiters []Participant, err error) {
-	paths, err := ephemerals(ctx, c, dir, ro)
+func own(ctx context.Context, c recipe.Conn, dir string, token op.Zxid, ro op.ReadOptions) (holders, waiters []Participant, err error) {
+	paths, err := ephemerals(ctx, c, dir, token, ro)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -128,16 +129,16 @@ func holds(name string, rank *op.RankInfo) bool {
 	return int(rank.Position) < max(1, locknode.Slots(name))
 }
 
-func ephemerals(ctx context.Context, c recipe.Conn, dir string, ro op.ReadOptions) (paths []string, err error) {
+func ephemerals(ctx context.Context, c recipe.Conn, dir string, token op.Zxid, ro op.ReadOptions) (paths []string, err error) {
 	if o, ok := c.(Owner); ok {
-		return o.Ephemerals(ctx, dir, ro)
+		return o.Ephemerals(ctx, dir, token, ro)
 	}
 	for n, err := range recipe.Children(ctx, c, dir) {
 		switch {
 		case errors.Is(err, &op.Error{Code: op.NoNode}):
 		case err != nil:
 			return nil, err
-		case n.Stat.EphemeralOwner == c.Session():
+		case n.Stat.EphemeralOwner == c.Session() && (token == 0 || token == n.Stat.Czxid):
 			paths = append(paths, n.Path)
 		}
 	}
@@ -190,16 +191,13 @@ func allHeld(ctx context.Context, c recipe.Conn, name string, token op.Zxid, ro 
 	if err != nil {
 		return nil, err
 	}
-	holders, _, err := own(ctx, c, dir, ro)
+	holders, _, err := own(ctx, c, dir, token, ro)
 	if err != nil {
 		return nil, err
 	}
 
 	l := waitQueue{conn: caughtUp(c), dir: dir}
 	for _, h := range holders {
-		if token != 0 && token != h.Token {
-			continue
-		}
 		record, granted, err := l.recordOfHolder(ctx, h)
 		if err != nil {
 			return nil, err
@@ -224,7 +222,9 @@ func (l *waitQueue) recordOfHolder(ctx context.Context, h Participant) (record s
 	}
 
 	record, err = recordOf(ctx, l.conn, l.dir, h.Token)
-	if err != nil || record != "" || h.Shared { // a waiter has no record
+	// A waiter has no record. Readers and the holders of a semaphore never wait for a downgraded
+	// writer, and push each other's records out.
+	if err != nil || record != "" || h.Shared || h.Slots > 0 {
 		return record, err == nil, err
 	}
 

@@ -3,6 +3,7 @@ package lock
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/coord-kv/coord/internal/protocol/locknode"
@@ -63,30 +64,69 @@ func ending(node *op.Delete, record string, t historyRecord) []op.Op {
 	}}
 }
 
-// release executes the transaction by which a holder gives up the node at path. A holder that has lost the right to write the
-// history deletes only its node, which needs no right.
+// release executes the transaction by which a holder gives up the node at path, which begins with
+// the operations of ending. A holder that has lost the right to write the history deletes only its
+// node, which needs no right.
 func (l *waitQueue) release(txn *op.Txn, path string) error {
-	_, err := l.do(txn)
+	res, err := l.do(txn)
 	if errors.Is(err, &op.Error{Code: op.Denied}) {
 		_, err = l.do(deleteParticipant(path))
+		return err
+	}
+	// If later holders have pushed the grant's record out, the release has added one.
+	if err == nil && len(res.Results) > 1 {
+		if record := res.Results[1]; record.Stat != nil && record.Stat.Version == 0 {
+			l.tidy(record.Path)
+		}
 	}
 	return err
 }
 
-// latestRecords reads the last keepRecords records of a lock or election, in order. tidy ensures that there are few
-// others.
-func latestRecords(ctx context.Context, r recipe.Reader, dir string) ([]op.Node, error) {
-	var last []op.Node
-	for n, err := range recipe.Children(ctx, r, historyOf(dir)) {
-		if errors.Is(err, &op.Error{Code: op.NoNode}) {
-			return nil, nil
-		}
+// latestRecords reads the last keepRecords records of a lock or election, in order. There are
+// usually few others. But if many grants begin or end at once, tidy falls behind.
+func latestRecords(ctx context.Context, r recipe.Reader, dir string) (last []op.Node, _ error) {
+	page := &op.Children{Path: historyOf(dir), Limit: 4 * keepRecords, WithData: true, WithStat: true}
+	res, err := r.Read(ctx, page, linearizable)
+	if err == nil && !res.More {
+		return res.Nodes[max(0, len(res.Nodes)-keepRecords):], nil
+	}
+	if err == nil {
+		page.After, err = beforeLatest(ctx, r, page.Path, res)
+	}
+	if err != nil {
+		return nil, recipe.Unless(err, op.NoNode)
+	}
+
+	for n, err := range recipe.Pages(ctx, r, page) {
 		if err != nil {
-			return nil, err
+			return nil, recipe.Unless(err, op.NoNode)
 		}
 		last = append(last, n)
 	}
 	return last[max(0, len(last)-keepRecords):], nil
+}
+
+// beforeLatest returns a name that the last keepRecords records of a history follow, and at most as
+// many others. listed is a listing of the history. The numbers have gaps of any size, so the search
+// goes back from the last one in growing steps, and then bisects.
+func beforeLatest(ctx context.Context, r recipe.Reader, history string, listed *op.Result) (after string, _ error) {
+	// Cversion counts creations and deletions. After it has wrapped around, high is too low, which
+	// only makes the caller read more.
+	low, high := int64(-1), (int64(uint32(listed.Stat.Cversion))+int64(listed.Stat.NumChildren))/2-1
+	for step := int64(keepRecords); high-low > keepRecords; step *= 2 {
+		middle := max(high-step, (low+high)/2)
+		name := fmt.Sprintf("%s%0*d", locknode.RecordPrefix, locknode.Digits, middle)
+		res, err := r.Read(ctx, &op.Children{Path: history, After: name, Limit: keepRecords}, asOf(listed.Zxid))
+		switch {
+		case err != nil:
+			return "", err
+		case len(res.Nodes) == keepRecords:
+			low, after = middle, name
+		default:
+			high = middle
+		}
+	}
+	return after, nil
 }
 
 // recordOf returns the path of the record with this token, or "" if it isn't among the latest.
@@ -103,9 +143,9 @@ func recordOf(ctx context.Context, r recipe.Reader, dir string, token op.Zxid) (
 // maxTidied is the number of records that tidy deletes at once.
 const maxTidied = 1000
 
-// tidy deletes all records except the last keepRecords. About one in keepRecords grants does that. A hash of the
-// record's number selects them. The number itself isn't suitable: numbers have gaps, because waiters delete their
-// records, so certain multiples might never occur.
+// tidy deletes all records except the last keepRecords. About one in keepRecords new records causes
+// that. A hash of the record's number selects them. The number itself isn't suitable: numbers have
+// gaps, because waiters delete their records, so certain multiples might never occur.
 func (l *waitQueue) tidy(record string) {
 	const golden = 0x9e3779b97f4a7c15
 	n, _ := locknode.Number(record)
