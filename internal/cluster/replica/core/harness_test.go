@@ -37,6 +37,14 @@ type cluster struct {
 	taken    map[uint64]Write         // the write that each member has begun
 	slow     bool                     // run delivers nothing
 	slowCut  func(*Checkpoint)        // receives checkpoints instead of the disk; may be nil
+
+	delay   map[uint64]time.Duration // of the links of each member, in each direction
+	delayed []delayedEnvelope
+}
+
+type delayedEnvelope struct {
+	envelope
+	due uint64 // Clock.Mono
 }
 
 type envelope struct {
@@ -287,6 +295,10 @@ func (c *cluster) deliver(e envelope) {
 		}
 		return
 	}
+	if d := max(c.delay[e.from], c.delay[e.m.To]); d > 0 {
+		c.delayed = append(c.delayed, delayedEnvelope{e, c.now.Mono + millis(d)})
+		return
+	}
 	c.arrive(e)
 }
 
@@ -328,6 +340,12 @@ func (c *cluster) ticks(n int) {
 	for range n {
 		c.pass(DefaultTick)
 		c.tick()
+		c.delayed = slices.DeleteFunc(c.delayed, func(e delayedEnvelope) bool {
+			if e.due <= c.now.Mono {
+				c.arrive(e.envelope)
+			}
+			return e.due <= c.now.Mono
+		})
 		c.run()
 	}
 }

@@ -52,6 +52,8 @@ type reads struct {
 	freshAt  uint64 // the start of the latest round whose index is applied
 	provedAt uint64 // like freshAt, but a halt doesn't reset it
 	began    uint64 // Clock.Mono at the start of the last round
+
+	took [2]uint64 // milliseconds that the last two rounds have waited for their response
 }
 
 // freshness is the result of a ReadIndex round. A state that has applied index contains everything that was committed
@@ -129,6 +131,7 @@ func (q *reads) confirmed(rs raft.ReadState) {
 	}
 	r := q.round
 	q.round = nil
+	q.took = [2]uint64{q.took[1], q.c.now.Mono - r.start}
 	told := freshness{rs.Index, r.start}
 	for _, read := range r.reads {
 		read.round = told
@@ -144,6 +147,11 @@ func (q *reads) confirmed(rs raft.ReadState) {
 		q.c.keepalives.endRound(r.keepalives)
 	}
 }
+
+// roundTrip returns how many milliseconds the leader takes to respond. One slow round doesn't
+// count, because it may have waited for the end of an outage. Beyond staleLimit, this member has no
+// clients.
+func (q *reads) roundTrip() uint64 { return min(q.took[0], q.took[1], millis(q.c.staleLimit())) }
 
 // usable reports whether the state may answer reads once it is fresh enough.
 func (q *reads) usable() bool { return !q.c.quarantine.halted() && !q.c.upgrade.belowFloor() }

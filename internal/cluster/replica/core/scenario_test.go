@@ -32,6 +32,7 @@ import (
 //	stall DURATION                    time without ticks, as if all loops were blocked
 //	hurry N                           N ticks without any time between them, as after a stall
 //	slow N each=T                     N ticks in which every frame takes T ticks
+//	delay nX DURATION                 makes nX the one member whose frames take this long, in each direction
 //	clock nX DURATION                 sets how far the wall clock of nX is ahead
 //	disk nX... sync=DURATION          sets how long each write of these members takes
 //	busy nX N                         N ticks with a write at nX in each; shows how many of them are done at the end
@@ -131,6 +132,7 @@ func (s *scenario) run(cmd string, args []datadriven.CmdArg) {
 		"stall":   func(w *words) { s.c.pass(w.duration(w.word(0))) },
 		"hurry":   s.hurry,
 		"slow":    s.slow,
+		"delay":   s.delay,
 		"clock":   func(w *words) { s.c.wrong[w.member(0)] = op.Time(w.duration(w.word(1)).Milliseconds()) },
 		"run":     func(*words) { s.c.run() },
 		"elect":   s.elect,
@@ -242,6 +244,10 @@ func (s *scenario) slow(w *words) {
 		s.c.ticks(1)
 	}
 	s.c.slow, s.c.queue = false, append(slices.Concat(travelling...), s.c.queue...)
+}
+
+func (s *scenario) delay(w *words) {
+	s.c.delay = map[uint64]time.Duration{w.member(0): w.duration(w.word(1))}
 }
 
 func (s *scenario) disk(w *words) {
