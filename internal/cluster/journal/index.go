@@ -30,7 +30,7 @@ func indexName(d fsm.Digest) string { return fmt.Sprintf("index-2-%x", d[:]) }
 // Open returns the journal for the state that a member starts with, and deletes all files that don't belong to that. It can't fail:
 // Work reports the faults.
 func Open(opt Options, s fsm.State, now op.Time) *Journal {
-	j := &Journal{opt: opt, files: make(chan struct{}, 1), tailBytes: maxTail}
+	j := &Journal{opt: opt, files: make(chan struct{}, 1), reading: map[string]vfs.File{}, tailBytes: maxTail}
 	j.queue = queue{limit: queueBytes, recording: s.Journaled(), state: s.Size(), wake: make(chan struct{}, 1)}
 	j.scans = scanLimiter{running: make(chan struct{}, maxScans), clients: map[any]*line{}}
 	sizes := j.list()

@@ -41,6 +41,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"sync/atomic"
@@ -80,8 +81,9 @@ type Journal struct {
 	garbage []string // files that couldn't be removed yet
 	fault   error    // the first one since the last call of Work
 	spare   []entry
-	latest  order   // of the last change
-	now     op.Time // by the clocks of a majority, so that a leader's wrong clock makes no lane idle
+	reading map[string]vfs.File // files that were read since the last call of Work, by name
+	latest  order               // of the last change
+	now     op.Time             // by the clocks of a majority, so that a leader's wrong clock makes no lane idle
 
 	tails     int // memory of all tails
 	tailBytes int // the size at which a tail is written
@@ -98,6 +100,7 @@ func (j *Journal) Work(ctx context.Context) error {
 	}
 	defer j.unlock()
 	j.drain()
+	j.closeFiles()
 	old := j.garbage
 	j.garbage = nil
 	for _, name := range old {
@@ -106,6 +109,13 @@ func (j *Journal) Work(ctx context.Context) error {
 	fault := j.fault
 	j.fault = nil
 	return fault
+}
+
+// Close closes the files that Work would close. It follows the last call of Work.
+func (j *Journal) Close() {
+	j.files <- struct{}{}
+	defer j.unlock()
+	j.closeFiles()
 }
 
 // Stretch doubles the limit of the size until end is called, as far as the disk has space. An undo writes a record for each that it reads, and
@@ -180,8 +190,37 @@ func (j *Journal) with(name string, fresh bool, use func(vfs.File) error) error 
 	return errors.Join(use(f), f.Close())
 }
 
+// maxReading is the number of files that stay open for reading.
+const maxReading = 16
+
+// readAt reads a part of a file, which stays open: an undo or a listing loads one record at a time.
+func (j *Journal) readAt(name string, buf []byte, offset int) (err error) {
+	f := j.reading[name]
+	if f == nil {
+		if len(j.reading) == maxReading {
+			j.closeFiles()
+		}
+		if f, err = j.opt.FS.Open(path.Join(j.opt.Dir, name)); err != nil {
+			return err
+		}
+		j.reading[name] = f
+	}
+	_, err = f.ReadAt(buf, int64(offset))
+	return err
+}
+
+func (j *Journal) closeFiles() {
+	for _, name := range slices.Sorted(maps.Keys(j.reading)) { // the simulator needs a fixed order
+		j.failed(j.reading[name].Close())
+	}
+	clear(j.reading)
+}
+
 // remove removes a file. Work tries again after an error, because the file may have records that were to be erased.
 func (j *Journal) remove(name string) {
+	if j.reading[name] != nil { // an open file would keep its space, and Windows wouldn't remove it
+		j.closeFiles()
+	}
 	err := j.opt.FS.Remove(path.Join(j.opt.Dir, name))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !slices.Contains(j.garbage, name) {
 		j.failed(err)

@@ -490,3 +490,32 @@ func TestScanDuringWrites(t *testing.T) {
 		t.Errorf("20 scans have found %d records, and one has found %d", found, len(want))
 	}
 }
+
+// TestOpenFiles: loading many records opens each file once. Few stay open, until the next Work.
+func TestOpenFiles(t *testing.T) {
+	const records = 2000
+	r := newRig(t, 16<<20)
+	r.fill("/a", records)
+	r.save()
+	var opened, open, most int
+	r.fault = func(o vfs.Op) error {
+		switch o.Kind {
+		case vfs.OpOpen:
+			opened++
+			open++
+		case vfs.OpClose:
+			open--
+		}
+		most = max(most, open)
+		return nil
+	}
+
+	all, _ := r.scan("/a")
+	files, _ := r.fs.List("/journal")
+	if len(all) != records || opened > len(files) || most > maxReading {
+		t.Errorf("%d records in %d files took %d calls of Open, with up to %d open files", len(all), len(files), opened, most)
+	}
+	if err := r.Work(t.Context()); err != nil || open != 0 {
+		t.Errorf("Work() = %v, and leaves %d files open", err, open)
+	}
+}

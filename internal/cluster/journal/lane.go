@@ -170,10 +170,7 @@ func (j *Journal) read(s *segment, offset, end int, buf []byte) ([]byte, error) 
 	if inFile == 0 {
 		return buf, nil
 	}
-	return buf, j.with(s.name, false, func(f vfs.File) error {
-		_, err := f.ReadAt(buf[:inFile], int64(offset))
-		return err
-	})
+	return buf, j.readAt(s.name, buf[:inFile], offset)
 }
 
 // trim makes the journal fit into its limit and onto the disk.

@@ -64,6 +64,7 @@ func (m *Member) openJournal(s fsm.State) {
 
 // writeJournal does the work of the journal until ctx ends.
 func (m *Member) writeJournal(ctx context.Context) error {
+	defer m.disk.Journal.Close()
 	for j, tick := m.disk.Journal, time.Tick(time.Second); ; {
 		select {
 		case <-ctx.Done():
