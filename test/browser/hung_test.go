@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -216,6 +218,12 @@ func TestRetryAll(t *testing.T) {
 	p.click("button", "Retry all…")
 	p.announces("210 items retried", func() { p.confirm("Retry all") })
 	p.gone("[aria-label=Failed]", "")
+
+	items := m.do("GET", "/nodes/queues/mail/items?children&stat&data", "")
+	writes := slices.Compact(regexp.MustCompile(`"czxid":"?\d+`).FindAllString(items, -1))
+	if n := strings.Count(items, `"data":"hello"`); n != 240 || len(writes) == 0 || len(writes) > 24 {
+		t.Errorf("the queue has %d items with their data, from %d writes; want 240 from a few", n, len(writes))
+	}
 }
 
 func TestItemData(t *testing.T) {

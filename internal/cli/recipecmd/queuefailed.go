@@ -159,22 +159,41 @@ func notFailed(err error, in *spec.Aside) error {
 	return withNextStep(failure, command.Proposal("queues show", in.Name), op.NoNode, op.NotHolder)
 }
 
-// settleEach sends a request for each item, until one fails. lister is the command that shows such items.
+// settleEach settles items in their order, until one fails. lister is the command that shows them.
 //
 // With all, ids are all failed items, which can be more than the caller has idempotency keys. They
 // need none: an item that is gone counts as done, so a request can be repeated. At worst, an item
 // that has failed again in between gets one more retry.
+//
+// They also share transactions, which double in size while they succeed. After any failure, the
+// next item gets a request of its own. So only such a request ends the command, at the same item
+// and with the same error as without transactions. Twin: retry.js of the console.
 func settleEach(
 	ctx context.Context, a *command.Invocation, name string, ids []string, all bool,
 	what string, r spec.Route[spec.FailedName, spec.FailedSettled], lister string,
 ) error {
 	if all {
-		r = command.WithoutKey(r)
-		r.Headers.Repeatable = true
+		r = repeatable(r)
 	}
 
-	for i, id := range ids {
+	for i, batch := 0, 1; i < len(ids); {
 		a.Progress("%d of %d items done", i, len(ids))
+		if batch > 1 {
+			done := settleTogether(ctx, a, name, ids[i-1], ids[i:min(i+batch, len(ids))], r.ID == spec.ReturnFailedItem.ID)
+			for _, x := range done {
+				if a.Output != "json" {
+					break
+				}
+				if err := a.Out.Encode(x); err != nil {
+					return err
+				}
+			}
+			i, batch = i+len(done), min(2*len(done), batchItems)
+			continue
+		}
+
+		id := ids[i]
+		i++
 		in := &spec.FailedName{Name: name, Item: id}
 		_, answer, err := command.AskToDelete(ctx, a, r, in, command.WriteOptions{})
 		if all && errors.Is(err, &op.Error{Code: op.NoNode}) {
@@ -190,8 +209,59 @@ func settleEach(
 		if a.Output == "json" {
 			a.Out.JSON(answer.Body)
 		}
+		if all {
+			batch = 2
+		}
 	}
 	return nil
+}
+
+// Limits of one transaction of settleTogether, so that other requests needn't wait long.
+const (
+	batchItems = 500
+	batchBytes = 256 << 10
+)
+
+// settleTogether retries or drops the first of some failed items in one transaction, as queue.Retry
+// or queue.Drop would, and returns those. after is the id before them. It returns none for any
+// failure. If the transaction takes effect after all, it changes only the items that it has read.
+func settleTogether(ctx context.Context, a *command.Invocation, name, after string, ids []string, retry bool) (done []spec.FailedSettled) {
+	dir := op.Join(queue.Dir, name)
+	in := &spec.ChildrenPage{Path: dir + queuenode.Failed, Stat: true, Data: retry, After: after, Limit: len(ids)}
+	page, _, err := command.Ask(ctx, a, spec.ReadChildren, in)
+	if err != nil {
+		return nil
+	}
+
+	txn, bytes := &spec.Txn{}, 0
+	for i, x := range page.Children {
+		data := x.Bytes()
+		bytes += len(data)
+		if x.Name != ids[i] || x.Stat == nil || bytes > batchBytes {
+			break
+		}
+		txn.Ops = append(txn.Ops, &spec.DeleteOp{Path: spec.Path(op.Join(in.Path, x.Name)), IfMatch: x.Stat.ETag, Recursive: true})
+		settled := "dropped"
+		if retry {
+			txn.Ops = append(txn.Ops, &spec.CreateOp{Path: spec.Path(op.Join(dir+queuenode.Items, x.Name)), Data: data})
+			settled = "returned"
+		}
+		done = append(done, spec.FailedSettled{Queue: name, ID: x.Name, Settled: settled})
+	}
+	if done == nil {
+		return nil
+	}
+	if _, _, err := command.Ask(ctx, a, repeatable(spec.RunTxn), txn); err != nil {
+		return nil
+	}
+	return done
+}
+
+// repeatable returns a copy of a route whose requests are repeated without an idempotency key.
+func repeatable[In, Out any](r spec.Route[In, Out]) spec.Route[In, Out] {
+	r = command.WithoutKey(r)
+	r.Headers.Repeatable = true
+	return r
 }
 
 // settleFailed returns a command that does the same with some or all failed items.
