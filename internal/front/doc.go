@@ -28,11 +28,16 @@
 // Garbage decides how often the collector walks the tree. So a write allocates little more than what stays: the new node, the
 // log entry and the stored response (TestGarbage in test/e2e counts the bytes). The rest is reused:
 //   - a short binary message, after its requests were started, which encodes them (ws/input.go)
+//   - a ZooKeeper frame: that of a write after its response, because a refused write is submitted
+//     again (zk/submit.go), and any other when the next one is taken (zk/input.go)
+//   - an encoded request, after its result; never if it was given up (replica/backend.go)
 //   - a request with its operation and result, after the response was encoded; never if it was given up (frontend/submitter.go)
 //   - a proposal, after Raft has copied it (replica/core/requests.go)
 //   - a decoded batch with its results and events, after these were copied to their calls and the history (Release in op and fsm)
 //   - the events of the open chunk, after it was closed, unless a watch reads them (watch/history.go)
 //
+// Frames and encoded requests above 64 KiB aren't reused, nor is an HTTP body, which handlers may
+// keep. Raft's copy of a proposal can't be: the log and the streams to other members share it.
 // Results of Do and DoLater belong to their callers, and nothing that a view contains is ever reused.
 //
 // This group may import api/spec, recipe, protocol, base, fsm, watch and op. It never imports cluster.

@@ -11,6 +11,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 )
@@ -22,7 +23,7 @@ func TestGarbage(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 	const together, messages = 100, 50
-	p := (&cluster{t: t, env: append([]string{"GODEBUG=memprofilerate=0", "GOGC=off"}, steady...)}).startMembers(t, 1).members[0]
+	p := startWithoutCollections(t)
 	ws, _, err := (&websocket.Dialer{Subprotocols: []string{frame.Subprotocol}}).Dial("ws://"+p.http+"/v1/ws", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -87,6 +88,48 @@ func TestGarbage(t *testing.T) {
 			t.Logf("a %s allocates %.0f bytes in %.1f objects", c.name, bytes, objects)
 		}
 	}
+}
+
+// A large value is allocated twice: for the log entry, and for the node.
+func TestGarbageOfLargeValues(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	p := startWithoutCollections(t)
+	zk := p.connectZK(t, withoutPings)
+	callZK(t, zk, jute.OpCreate, zkCreate("/large", jute.Persistent))
+
+	const size, sets = 12 << 10, 50
+	value := make([]byte, size)
+	for _, c := range []struct {
+		port   string
+		copies float64
+		set    func()
+	}{
+		{"ZooKeeper", 2, func() {
+			callZK(t, zk, jute.OpSetData, jute.AppendInt(jute.AppendBuffer(jute.AppendString(nil, "/large"), value), -1))
+		}},
+		{"HTTP", 5, func() { p.must(t, "PUT", "/v1/nodes/large", string(value), nil) }},
+	} {
+		var copies float64
+		for attempt := 1; attempt == 1 || copies >= c.copies+1; attempt++ {
+			if attempt > 20 {
+				t.Fatalf("a set over %s allocates %.1f times its value, want less than %.0f", c.port, copies, c.copies+1)
+			}
+			before, _ := p.allocated(t)
+			for range sets {
+				c.set()
+			}
+			after, _ := p.allocated(t)
+			idle, _ := p.allocated(t) // asking allocates too
+			copies = (after - before - (idle - after)) / (sets * size)
+			t.Logf("a set over %s allocates %.1f times its value", c.port, copies)
+		}
+	}
+}
+
+func startWithoutCollections(t *testing.T) *process {
+	env := append([]string{"GODEBUG=memprofilerate=0", "GOGC=off"}, steady...)
+	return (&cluster{t: t, env: env, prepare: withZooKeeperPort(t)}).startMembers(t, 1).members[0]
 }
 
 // allocated returns what the member has allocated since its start.

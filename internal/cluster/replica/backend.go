@@ -2,11 +2,10 @@ package replica
 
 import (
 	"context"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/cluster/replica/core"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
@@ -49,13 +48,15 @@ func (r *Replica) Do(ctx context.Context, req *op.Request) *op.Result {
 	if end, known := ctx.Deadline(); known {
 		until = r.after(time.Until(end))
 	}
-	k := &Call{Request: req, Body: encoded(req), Done: func(res *op.Result) { ch <- res }, Until: until}
+	body, buffer := encode(req)
+	k := &Call{Request: req, Body: body, Done: func(res *op.Result) { ch <- res }, Until: until}
 	if !r.start(k) {
 		return &op.Result{Err: r.refusal()}
 	}
 	r.drive(false)
 	select {
 	case res := <-ch:
+		releaseBody(k, buffer)
 		return res
 	case <-ctx.Done():
 	case <-r.blocked.sentAway():
@@ -77,26 +78,25 @@ func (r *Replica) abandon(k *Call, ch chan *op.Result) *op.Result {
 	return &op.Result{Err: core.Unknown("no response in time")}
 }
 
-// slabs have free space for encoded requests. These are answered at about the same time, so they can share an allocation. Small
-// ones of their own would lie between the names of the state, and leave gaps there.
-var slabs = sync.Pool{New: func() any { return new([]byte) }}
-
-const slabBytes = 4 << 10
-
-// encoded returns the encoded body of a request.
-func encoded(req *op.Request) []byte {
-	free := slabs.Get().(*[]byte)
-	defer slabs.Put(free)
-	if cap(*free) < slabBytes/8 {
-		*free = make([]byte, 0, slabBytes)
+// encode returns the encoded body of a request, and its buffer, which may be nil. The size isn't
+// known in advance, so the body is copied: a small request must not hold a large buffer.
+func encode(req *op.Request) ([]byte, *memory.Buffer) {
+	scratch := memory.Borrow(memory.MaxReused)
+	defer scratch.Release()
+	body := req.AppendBody(scratch.Bytes[:0])
+	if len(body) > len(scratch.Bytes) {
+		return body, nil // append has given it an array of its own
 	}
-	b := req.AppendBody(*free)
-	// Otherwise the body didn't fit, and append has given it an array of its own.
-	if len(b) <= cap(*free) {
-		*free = b[len(b):]
+	buffer := memory.BorrowCopy(body)
+	return buffer.Bytes, buffer
+}
+
+// releaseBody releases the buffer of a call that is answered, unless the core may still read it.
+func releaseBody(k *Call, buffer *memory.Buffer) {
+	if k.Reusable() {
+		k.Body = nil
+		buffer.Release()
 	}
-	// An append to the body must not overwrite the next one in the slab.
-	return slices.Clip(b)
 }
 
 // after returns the value of the member's clock after d.
@@ -115,7 +115,12 @@ func (r *Replica) start(k *Call) bool {
 // Submit is like Do, but doesn't wait. The goroutine that drives the core calls done, which must not block. Submit
 // returns Call.Abandon of the call. The caller must give up after Config.RequestTimeout at the latest.
 func (r *Replica) Submit(req *op.Request, done func(*op.Result)) (abandon func() bool) {
-	k := &Call{Request: req, Body: encoded(req), Done: done}
+	body, buffer := encode(req)
+	k := &Call{Request: req, Body: body}
+	k.Done = func(res *op.Result) {
+		releaseBody(k, buffer)
+		done(res)
+	}
 	r.submit(k)
 	return k.Abandon
 }

@@ -38,6 +38,17 @@ func TestSlot(t *testing.T) {
 	})
 }
 
+// A body is reused only if the core has let go of its call.
+func TestBodyOfCallInUseIsKept(t *testing.T) {
+	body, buffer := encode(create("/first"))
+	k, want := &Call{Body: body}, string(body)
+	releaseBody(k, buffer)
+	encode(create("/other"))
+	if string(k.Body) != want {
+		t.Errorf("the body of a call that isn't reusable is %q, want %q", k.Body, want)
+	}
+}
+
 // A slot doesn't overwrite a call that the replica still refers to. After a snapshot, that can be one which is answered already and
 // is in the leader's queue again. Here it is one in the inbox.
 func TestSlotKeepsCallInUse(t *testing.T) {

@@ -1,6 +1,7 @@
 package zk
 
 import (
+	"slices"
 	"time"
 
 	"github.com/coord-kv/coord/internal/base/memory"
@@ -68,7 +69,8 @@ func (c *conn) receiveLarge() bool {
 }
 
 // readLarge returns the frame with its length, or nil if the connection takes no more frames.
-func (c *conn) readLarge(a *arriving) (frame []byte) {
+func (c *conn) readLarge(a *arriving) (buffer *memory.Buffer) {
+	var frame []byte // what has arrived, in buffer
 	in := &c.in
 	defer in.progress.Store(0)
 	for len(frame) < lengthBytes+a.size {
@@ -78,7 +80,10 @@ func (c *conn) readLarge(a *arriving) (frame []byte) {
 				return nil
 			}
 			memory.Admit()
-			frame = append(make([]byte, 0, lengthBytes+a.counted.n), frame...)
+			grown := memory.Borrow(lengthBytes + int(a.counted.n))
+			frame = append(slices.Clip(grown.Bytes)[:0], frame...)
+			buffer.Release()
+			buffer = grown
 		}
 		free := frame[len(frame):cap(frame)]
 		got := copy(free, in.unread)
@@ -94,7 +99,7 @@ func (c *conn) readLarge(a *arriving) (frame []byte) {
 			return nil
 		}
 	}
-	return frame
+	return buffer
 }
 
 // awaitPiece waits until more of the frame is counted.

@@ -1,15 +1,16 @@
 package zk
 
 import (
-	"bytes"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
 )
 
-// decodeWrite returns the write of a request of the class anyWrite.
-func (c *conn) decodeWrite(q request, r *jute.Reader) *write {
+// decodeWrite returns the write of a request of the class anyWrite, which takes over the frame.
+func (c *conn) decodeWrite(q request, frame *memory.Buffer) *write {
+	r := jute.NewReader(frame.Bytes[lengthBytes+headerBytes:])
 	var o op.Op
 	var parts []jute.Opcode
 	var failure *op.Error
@@ -32,6 +33,7 @@ func (c *conn) decodeWrite(q request, r *jute.Reader) *write {
 		failure = errReconfig
 	}
 	w := c.newWrite(q)
+	w.frame = frame
 	if q.opcode == jute.OpSetData {
 		o = decodeSet(&w.set, r)
 	}
@@ -60,15 +62,9 @@ func decodeChange(o jute.Opcode, r *jute.Reader) op.Op {
 	return nil
 }
 
-// decodeSet reuses the memory of x and its data.
+// decodeSet reuses the memory of x.
 func decodeSet(x *op.Set, r *jute.Reader) op.Op {
-	path, data := r.String(), r.Buffer()
-	if len(data) > 0 {
-		data = append(x.Data[:0], data...)
-	} else {
-		data = bytes.Clone(data) // null isn't empty
-	}
-	*x = op.Set{Path: path, Data: data, If: op.Cond{Version: r.Int()}}
+	*x = op.Set{Path: r.String(), Data: r.Buffer(), If: op.Cond{Version: r.Int()}}
 	return x
 }
 
@@ -90,7 +86,7 @@ type create struct {
 }
 
 func decodeCreate(o jute.Opcode, r *jute.Reader) create {
-	x := create{opcode: o, node: &op.Create{Path: path(r), Data: bytes.Clone(r.Buffer()), ACL: r.ACL()}, mode: jute.CreateMode(r.Int())}
+	x := create{opcode: o, node: &op.Create{Path: path(r), Data: r.Buffer(), ACL: r.ACL()}, mode: jute.CreateMode(r.Int())}
 	if o == jute.OpCreateTTL {
 		x.ttl = r.Long()
 	}
