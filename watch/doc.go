@@ -35,8 +35,9 @@
 //
 // Events are packed into chunks of about 64 KiB, which can be decoded separately (chunk.go describes the format). New
 // events go into an open chunk at the end. A transaction is never split between chunks. A chunk is removed from memory
-// only after it was reported as durable. It is then read through the [Archive] when needed. Without an Archive, the
-// history is only in memory. [History.Backlog] says when to write to the Archive.
+// only after it was reported as durable, and then soon ([Limits.CacheBytes]). It is read through
+// the [Archive] when needed. Without an Archive, the history is only in memory. [History.Backlog]
+// says when to write to the Archive.
 // If that is too slow, the memory grows to twice its limit, and then the
 // oldest chunks are deleted. They are also deleted if all chunks together exceed the total limit. Deletion removes
 // whole chunks, always the oldest first.

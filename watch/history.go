@@ -12,7 +12,7 @@ const DefaultMemoryBytes = 16 << 20
 
 // Limits are the limits of a History. Zero values are replaced by the defaults.
 type Limits struct {
-	MemoryBytes int // size of packed events in memory; default DefaultMemoryBytes; may be twice that while chunks aren't durable yet
+	MemoryBytes int // of packed events in memory; twice that if they wait for an Archive, see also CacheBytes; default DefaultMemoryBytes
 	ChunkBytes  int // a chunk is closed at this size, at the end of a transaction; default 64 KiB
 	TotalBytes  int // size of all chunks, in memory or not; default 256 MiB
 	MaxStreams  int // number of open streams; default 1,000,000
@@ -30,6 +30,10 @@ func (l Limits) withDefaults() Limits {
 	def(&l.MaxStreams, 1_000_000)
 	return l
 }
+
+// CacheBytes returns the size up to which durable chunks stay in memory. It is a small part of the
+// limit, because reading a chunk from the Archive costs little beside unpacking it.
+func (l Limits) CacheBytes() int { return l.withDefaults().MemoryBytes / 8 }
 
 // History stores the most recent events of a member. SetRules, Publish, Cut and Replace may be called by one goroutine only, the
 // publisher. All other methods are safe for concurrent use.

@@ -50,11 +50,11 @@ func (c *chunks) trim(l Limits, archived bool, openBytes int) {
 	for c.total+openBytes > l.TotalBytes && len(c.list) > 0 {
 		c.dropOldest()
 	}
-	for c.memory+openBytes > l.MemoryBytes && c.evicted < len(c.list) {
+	for c.memory+openBytes > l.CacheBytes() && c.evicted < len(c.list) {
 		switch {
 		case archived && c.list[c.evicted].Seq <= c.durable:
 			c.evict()
-		case !archived:
+		case !archived && c.memory+openBytes > l.MemoryBytes:
 			c.dropOldest()
 		case c.memory+openBytes > 2*l.MemoryBytes:
 			c.dropUnarchived()

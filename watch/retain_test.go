@@ -41,7 +41,7 @@ func TestChunksLeaveMemoryOnceDurable(t *testing.T) {
 		d.save(h)
 	}
 	s := h.Stats()
-	if s.MemoryBytes > 200 || s.Bytes < 500 || s.Oldest != 0 || s.Events != 25 || s.Lost != 0 {
+	if s.MemoryBytes > small.CacheBytes() || s.Bytes < 500 || s.Oldest != 0 || s.Events != 25 || s.Lost != 0 {
 		t.Errorf("%+v", s)
 	}
 	events, pos := takeAll(t, subscribe(t, h, everything, 0))
@@ -442,7 +442,7 @@ func TestRestoreWithBytesOfSome(t *testing.T) {
 	d.save(before)
 	stored := d.stored(t, true)
 	stored[3].Bytes = nil
-	h, err := Restore(small, d, 0, stored, 6)
+	h, err := Restore(Limits{ChunkBytes: 1, MemoryBytes: 1600}, d, 0, stored, 6)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,6 @@
 package member
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -307,7 +306,7 @@ func Load(s *storage.Store, r *storage.Recovered, history watch.Limits) (replica
 		start.Term = r.Checkpoint.Term
 		start.Size = r.Checkpoint.Size
 	}
-	stored, err := loadHistory(s, r.Chunks, cmp.Or(history.MemoryBytes, watch.DefaultMemoryBytes))
+	stored, err := loadHistory(s, r.Chunks, history.CacheBytes())
 	if err != nil {
 		return start, fmt.Errorf("couldn't load the event history: %w", err)
 	}

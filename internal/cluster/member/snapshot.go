@@ -401,7 +401,7 @@ func (a *arriving) history() ([]watch.Chunk, error) {
 			}
 			batch, batched = nil, 0
 		}
-		for inMemory += c.Size; inMemory > watch.DefaultMemoryBytes && first < len(chunks); first++ {
+		for inMemory += c.Size; inMemory > (watch.Limits{}).CacheBytes() && first < len(chunks); first++ {
 			inMemory -= chunks[first].Size
 			chunks[first].Bytes = nil
 		}

@@ -21,7 +21,7 @@ type Budget struct {
 
 	Data      int64 // max-data
 	OldStates int64 // replaced nodes that exports, backups and slow readers still need
-	History   int64 // events; twice history-memory, because they are copied while they are written
+	History   int64 // events; twice history-memory, which they reach only while they wait for the disk
 	Bodies    int64 // of requests; twice max-body-memory
 	Answers   int64 // large responses that clients haven't read; twice max-answer-memory
 	Clients   int64 // connections, watches, waiting requests and notifications; see also Lendable

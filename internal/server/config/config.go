@@ -211,7 +211,8 @@ func (c *Config) diskOptions() []Option {
 			"(default: a third of the memory, and less of a memory below 512MiB)",
 			size[int64]{&c.MaxData, 1 << 20, 1 << 40}),
 		option("segment-size", "size of each file of the write-ahead log", size[int64]{&c.SegmentBytes, 1 << 20, 1 << 30}),
-		option("history-memory", "size of the event history in memory; twice that while it is written to disk. The default is at most 1/32 of all memory",
+		option("history-memory", "memory for the event history: an eighth of it has the newest events, and up to twice as much those that wait for the disk. "+
+			"The default is at most 1/32 of all memory",
 			size[int]{&c.History.MemoryBytes, 1 << 20, 4 << 30}),
 		option("event-history-size", "size of the event history on disk; a watch can't start from older events",
 			size[int]{&c.History.TotalBytes, 16 << 20, 64 << 30}),

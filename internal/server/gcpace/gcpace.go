@@ -5,9 +5,9 @@
 //
 // This package sets GOGC from the allocation rate, so that the time between two collections is long compared to their
 // duration: at least one second, and more for larger heaps. Between two collections, a server can allocate at least an
-// eighth of its live data. It can allocate more than by default only up to 64 MiB. The costs: when load starts
-// suddenly, there are more collections than by default for a tenth of a second, and a busy server uses up to 64 MiB
-// more.
+// eighth of its live data. It can allocate more than by default only to fill a heap of 32 MiB, or
+// one and a half times its live data, up to 64 MiB. The costs: when load starts suddenly, there are
+// more collections than by default for a tenth of a second, and a busy server uses up to 24 MiB more.
 //
 // While its state grows, a server can allocate only half as much as by default. Otherwise, loading data would end with up to
 // twice the memory that the data needs. The same holds while a member loads or replays its state: a replay makes so much garbage that
@@ -48,6 +48,10 @@ const (
 	// Minimum and maximum number of bytes allocated between two collections. roomMin is the value for Go's smallest
 	// heap.
 	roomMin, roomMax = 4 << 20, 64 << 20
+
+	// The heap of a busy server may always grow to smallHeap. Little live data is collected so
+	// quickly that all of roomMax would save next to no time, and double the server's memory.
+	smallHeap = 32 << 20
 
 	// The collector scans about 1 GiB per second. With 50 ns for each byte between two collections, it uses 2 % of a
 	// CPU.
@@ -164,8 +168,9 @@ func percent(h heap, rate float64, growing bool) (gogc int, least bool) {
 	if growing {
 		most /= 2
 	}
+	usual := max(smallHeap-min(smallHeap, kept), min(kept*3/2, roomMax))
 	spare := h.limit - min(h.limit, kept)
-	room = min(room, float64(max(most, roomMax)), float64(spare/2))
+	room = min(room, float64(max(most, usual)), float64(spare/2))
 	if floor := float64(max(roomMin+kept/16, kept/8)); room <= floor {
 		room, least = floor, true
 	}

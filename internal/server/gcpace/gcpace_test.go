@@ -22,8 +22,9 @@ func TestPercent(t *testing.T) {
 	}{
 		{"small and idle: as Go does it", 4, 0, 106, true},
 		{"smaller than Go thinks a heap can be", 1, 0, 106, true},
-		{"small and busy: collected once a second", 8, 40, 500, false},
-		{"small and very busy: not more than it is meant to have", 8, 500, 800, false},
+		{"small and busy: collected once a second", 8, 20, 250, false},
+		{"small and very busy: not more than it is meant to have", 8, 500, 300, false},
+		{"larger and very busy: one and a half times its size", 32, 500, 150, false},
 		{"idle clients", 80, 1, 12, true},
 		{"a large heap, and busy: as Go does it", 1000, 500, 100, false},
 		{"a large heap, and idle", 1000, 0, 12, true},
