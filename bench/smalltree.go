@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,10 +9,11 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// smallTree measures the peak memory of a member with few nodes. Every system gets the same rate, because garbage grows with it.
+// smallTree measures the peak memory of a member with few nodes. Garbage grows with the rate, so
+// every system first gets the same one, and then as much as it takes.
 func (b *bench) smallTree() (err error) {
 	for _, name := range b.among("etcd") {
-		if failed := b.smallTreeOf(name); failed != nil {
+		if failed := errors.Join(b.smallTreeOf(name), b.busySmallTreeOf(name)); failed != nil {
 			err = errors.Join(err, fmt.Errorf("small tree of %s: %w", name, failed))
 		}
 	}
@@ -32,6 +34,25 @@ func (b *bench) smallTreeOf(name string) error {
 	r, _ := openLoop(clients, w, lightLoad, 50*b.took, func() bool { return false })
 	if r.errors == 0 {
 		b.addOfTree(keys, s, "peak memory at "+number(lightLoad)+" sets a second", "MiB", float64(peakResident(s.cmds[0])>>20))
+	}
+	return r.err()
+}
+
+// busySmallTreeOf leaves coord's journal on, as it is by default.
+func (b *bench) busySmallTreeOf(name string) error {
+	variant := name
+	if name == "coord" || name == "coord-old" {
+		variant = withJournal
+	}
+	s := &server{}
+	defer b.stop(s)
+	if err := s.start(variant, cmp.Or(b.binaries[name], b.binaries["coord"]), b.dir, 1); err != nil {
+		return err
+	}
+
+	r := s.drive(workload{op: opSet, conns: 64, window: 16, nodes: keys}, 25*b.took)
+	if r.errors == 0 {
+		b.report.add(number(keys)+" nodes: peak memory under pipelined sets", "MiB", name, float64(peakResident(s.cmds[0])>>20))
 	}
 	return r.err()
 }
