@@ -23,7 +23,7 @@ func TestGarbage(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 	const together, messages = 100, 50
-	p := startWithoutCollections(t)
+	p := startWithoutCollections(t, nil)
 	ws, _, err := (&websocket.Dialer{Subprotocols: []string{frame.Subprotocol}}).Dial("ws://"+p.http+"/v1/ws", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -90,16 +90,18 @@ func TestGarbage(t *testing.T) {
 	}
 }
 
-// A large value is allocated twice: for the log entry, and for the node.
+// A large value is allocated twice: for the log entry, and for the node. HTTP also allocates
+// the body.
 func TestGarbageOfLargeValues(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
-	p := startWithoutCollections(t)
+	p := startWithoutCollections(t, withZooKeeperPort(t))
 	zk := p.connectZK(t, withoutPings)
 	callZK(t, zk, jute.OpCreate, zkCreate("/large", jute.Persistent))
 
-	const size, sets = 12 << 10, 50
+	const size, sets = 24 << 10, 50
 	value := make([]byte, size)
+	text := string(value)
 	for _, c := range []struct {
 		port   string
 		copies float64
@@ -108,7 +110,7 @@ func TestGarbageOfLargeValues(t *testing.T) {
 		{"ZooKeeper", 2, func() {
 			callZK(t, zk, jute.OpSetData, jute.AppendInt(jute.AppendBuffer(jute.AppendString(nil, "/large"), value), -1))
 		}},
-		{"HTTP", 5, func() { p.must(t, "PUT", "/v1/nodes/large", string(value), nil) }},
+		{"HTTP", 3, func() { p.must(t, "PUT", "/v1/nodes/large", text, nil) }},
 	} {
 		var copies float64
 		for attempt := 1; attempt == 1 || copies >= c.copies+1; attempt++ {
@@ -127,9 +129,9 @@ func TestGarbageOfLargeValues(t *testing.T) {
 	}
 }
 
-func startWithoutCollections(t *testing.T) *process {
+func startWithoutCollections(t *testing.T, prepare func(*process)) *process {
 	env := append([]string{"GODEBUG=memprofilerate=0", "GOGC=off"}, steady...)
-	return (&cluster{t: t, env: env, prepare: withZooKeeperPort(t)}).startMembers(t, 1).members[0]
+	return (&cluster{t: t, env: env, prepare: prepare}).startMembers(t, 1).members[0]
 }
 
 // allocated returns what the member has allocated since its start.
