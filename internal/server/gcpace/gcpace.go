@@ -92,7 +92,8 @@ func run(ctx context.Context, collected <-chan struct{}, state State) {
 	rest := time.NewTimer(restAfter)
 	defer rest.Stop()
 	released, releasedAt := uint64(0), time.Time{} // allocated bytes and the time when memory was last returned
-	size, growing := state()                       // as of the last collection
+	scanned := scannable()
+	size, growing := state() // as of the last collection
 	defer func() { debug.SetGCPercent(100) }()
 	for {
 		mayLower := true
@@ -102,6 +103,7 @@ func run(ctx context.Context, collected <-chan struct{}, state State) {
 		case <-look.C:
 			mayLower = kept() < roomMax // after a short pause, the load would meet a long collection that has no time left
 		case <-collected:
+			scanned = scannable()
 			now, loading := state()
 			size, growing = now, now > size+size/16 || loading
 		case <-rest.C:
@@ -115,7 +117,7 @@ func run(ctx context.Context, collected <-chan struct{}, state State) {
 		total, now := allocated(), time.Now()
 		rate = max(float64(total-before)/max(now.Sub(at), time.Millisecond).Seconds(), rate*decay)
 		before, at = total, now
-		p, least := percent(heap{kept(), sum("/gc/scan/total:bytes"), uint64(memory.Available())}, rate, growing)
+		p, least := percent(heap{kept(), scanned, uint64(memory.Available())}, rate, growing)
 		if differ(p, set) && (p > set || mayLower) {
 			set = p
 			debug.SetGCPercent(p)
@@ -182,6 +184,10 @@ func percent(h heap, rate float64, growing bool) (gogc int, least bool) {
 func kept() uint64 {
 	return sum("/gc/heap/live:bytes", "/gc/scan/stack:bytes", "/gc/scan/globals:bytes")
 }
+
+// scannable returns the bytes that a collection would read. It is right only just after one: later
+// it includes garbage, so more room would lead to still more room.
+func scannable() uint64 { return sum("/gc/scan/total:bytes") }
 
 // allocated returns the number of bytes allocated since the start.
 func allocated() uint64 { return sum("/gc/heap/allocs:bytes") }
