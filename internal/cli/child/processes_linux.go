@@ -14,6 +14,14 @@ import (
 
 // left returns the processes that must end. Unlike walk, it is empty only if there are none.
 func (s *supervisor) left() family {
+	// Only the list of all processes is safe from processes that end during the search. But its cost
+	// depends on the machine, and the caller keeps its grant meanwhile.
+	for range 3 {
+		if f, _, undisturbed := walkChildren(); undisturbed && f.stillRuns() {
+			return s.mustEnd(f)
+		}
+	}
+
 	all := family{}
 	for {
 		complete, err := addProcesses(all)
@@ -26,19 +34,34 @@ func (s *supervisor) left() family {
 	}
 }
 
-// walk returns the supervisor's descendants, and the number of files that it has read. Its cost
-// depends on the size of the program, not of the machine.
-func (s *supervisor) walk() (f family, files int) {
+// walk returns the supervisor's descendants, and the number of files that it has read.
+func (s *supervisor) walk() (_ family, files int) {
+	if f, files, _ := walkChildren(); f != nil {
+		return f, files
+	}
+
+	all := family{}
+	addProcesses(all)
+	return descendants(all), len(all)
+}
+
+// walkChildren is walk at a cost that depends on the size of the program, not of the machine. f is
+// nil if the kernel doesn't list children. undisturbed says that each listed process could be read,
+// and that none was adopted meanwhile.
+func walkChildren() (f family, files int, undisturbed bool) {
+	// The supervisor adopts all orphans, so without a child it has no descendants.
+	const anyChild = unix.WEXITED | unix.WNOHANG | unix.WNOWAIT | unix.WALL
+	if unix.Waitid(unix.P_ALL, 0, new(unix.Siginfo), anyChild, nil) == unix.ECHILD {
+		return family{}, 0, true
+	}
 	self := os.Getpid()
 	if _, err := os.Stat(procPath(self, "task", strconv.Itoa(self), "children")); err != nil {
-		all := family{}
-		addProcesses(all)
-		return descendants(all), len(all)
+		return nil, 0, false
 	}
 
 	// The supervisor comes twice, because it adopts the children of a process that ends meanwhile.
-	f = family{}
-	for _, next := range [][]int{{self}, {self}} {
+	f, undisturbed = family{}, true
+	for round, next := range [][]int{{self}, {self}} {
 		for ; len(next) > 0; next = next[1:] {
 			children, threads := childrenOf(next[0])
 			files += 2 + threads
@@ -47,14 +70,27 @@ func (s *supervisor) walk() (f family, files int) {
 				if _, known := f[pid]; known {
 					continue
 				}
-				if p := readChild(pid, next[0]); p.pid != 0 {
+				p := readChild(pid, next[0])
+				if p.pid != 0 {
 					f.add(p)
 					next = append(next, pid)
 				}
+				undisturbed = undisturbed && p.pid != 0 && round == 0
 			}
 		}
 	}
-	return f, files
+	return f, files, undisturbed
+}
+
+// stillRuns reports whether /proc shows all processes of f as running. Only then has a walk missed
+// nothing: the end of a process moves its children, and makes the kernel skip one of its siblings.
+func (f family) stillRuns() bool {
+	for pid := range f {
+		if !readProcess(pid).runs {
+			return false
+		}
+	}
+	return true
 }
 
 func (f family) add(p process) {
