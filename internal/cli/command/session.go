@@ -23,7 +23,8 @@ func (a *Invocation) InSessions(ctx context.Context, name string, ttl time.Durat
 	defer late.Stop()
 	limit := time.AfterFunc(a.Timeout, func() { stop(context.DeadlineExceeded) })
 	defer limit.Stop()
-	client, err := a.Dial(ctx)
+	// Not Dial, because a session has its own connection.
+	client, err := coord.New(append(a.ClientOptions(), coord.WithEndpoints(a.ClusterEndpoints()...))...)
 	if err != nil {
 		return err
 	}
