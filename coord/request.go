@@ -12,13 +12,13 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/manual"
 	"github.com/coord-kv/coord/op"
@@ -112,7 +112,7 @@ func (c *config) send(ctx context.Context, e endpoint.Endpoint, r *Request) (*An
 
 // fragile matches a URL path that a proxy may change: one with a character that RFC 3986 doesn't call unreserved, or with a segment
 // that is empty, "." or "..". Other paths go without spec.PathHeader, which would halve the longest path that a proxy accepts.
-var fragile = regexp.MustCompile(`[^\w.~/-]|//|/\.\.?(/|$)`)
+var fragile = lazy.Regexp(`[^\w.~/-]|//|/\.\.?(/|$)`)
 
 // begin sends a request, and waits for the header of the response.
 //
@@ -160,7 +160,7 @@ func (c *config) transmit(ctx context.Context, e endpoint.Endpoint, r *Request) 
 	if a := c.authorization(); a != "" {
 		req.Header.Set("Authorization", a)
 	}
-	if fragile.MatchString(r.Path) {
+	if fragile().MatchString(r.Path) {
 		req.Header.Set(spec.PathHeader, r.Path)
 	}
 	req.Header.Set("User-Agent", clientName)

@@ -1,9 +1,9 @@
 package fsm
 
 import (
-	"regexp"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/protocol/room"
@@ -97,7 +97,7 @@ func (v *View) SessionsOf(auth []op.Identity) (client, name string) {
 const maxCompared = 200
 
 // plainPath matches the paths that a person can paste into a shell.
-var plainPath = regexp.MustCompile(`^[\w/.:@=+-]{1,200}$`)
+var plainPath = lazy.Regexp(`^[\w/.:@=+-]{1,200}$`)
 
 // largestIn descends from path while one child has a large part of the subtree. It ends at a queue or a configuration, which
 // have their own ways to make room. The result is the last node on the way whose name the caller may learn.
@@ -106,7 +106,7 @@ func (s *state) largestIn(path string, auth []op.Identity, measure func(nodes, b
 		u, _ := s.Usage(path)
 		return measure(u.Nodes, u.Bytes)
 	}
-	if !plainPath.MatchString(path) {
+	if !plainPath().MatchString(path) {
 		return room.Use{Path: op.Root}, 0
 	}
 	var known room.Use
@@ -138,7 +138,7 @@ func (s *state) largestIn(path string, auth []op.Identity, measure func(nodes, b
 		switch {
 		case ephemeral && path != op.Root && visible:
 			return room.Use{Kind: room.Ephemerals, Path: path}, size
-		case !large || !plainPath.MatchString(next) || undeletable(next):
+		case !large || !plainPath().MatchString(next) || undeletable(next):
 			return known, knownSize
 		}
 		// The caller finds the name in a listing, or in the rule that gives it access.
@@ -178,7 +178,7 @@ func (s *state) largestRecipe(key string, auth []op.Identity, measure func(nodes
 	switch u, ok := s.recipeUse(largest, most, sizeOf); {
 	case most == 0:
 		return room.Use{Kind: room.Nothing}, 0
-	case most < unseen, !plainPath.MatchString(largest), !s.May(largest, auth, op.Read):
+	case most < unseen, !plainPath().MatchString(largest), !s.May(largest, auth, op.Read):
 		return room.Use{Kind: room.Recipes, Path: op.Parent(prefix)}, 0
 	case ok && (u.Kind != room.Items || items.Nodes > 1): // an empty queue has no backlog
 		return u, most

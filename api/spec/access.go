@@ -3,10 +3,10 @@ package spec
 import (
 	"crypto/rand"
 	"encoding/base64"
-	"regexp"
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/protocol/room"
 	"github.com/coord-kv/coord/op"
 )
@@ -117,7 +117,7 @@ func IsToken(s string) bool {
 
 // ResemblesToken reports whether a text has something like a token in it, even one that lacks some characters. That is a secret too.
 func ResemblesToken(text string) bool {
-	for _, word := range tokenPattern.FindAllString(text, -1) {
+	for _, word := range tokenPattern().FindAllString(text, -1) {
 		if len(word) >= len(tokenPrefix)+32 && word != strings.ToLower(word) { // long names of hosts and services have no capitals
 			return true
 		}
@@ -127,8 +127,8 @@ func ResemblesToken(text string) bool {
 
 // HideTokens returns a text without the tokens in it, even incomplete ones, for messages that repeat what a user has written.
 func HideTokens(text string) string {
-	return tokenPattern.ReplaceAllStringFunc(text, func(word string) string {
-		if (IsToken(word) || ResemblesToken(word)) && !backupTime.MatchString(word) {
+	return tokenPattern().ReplaceAllStringFunc(text, func(word string) string {
+		if (IsToken(word) || ResemblesToken(word)) && !backupTime().MatchString(word) {
 			return tokenPrefix + "xxx"
 		}
 		return word
@@ -136,9 +136,9 @@ func HideTokens(text string) string {
 }
 
 var (
-	tokenPattern = regexp.MustCompile(tokenPrefix + `[\w-]+`)
+	tokenPattern = lazy.Regexp(tokenPrefix + `[\w-]+`)
 	// backupTime is in the name of a scheduled backup. That name begins like a token if its member is called coord-0.
-	backupTime = regexp.MustCompile(`-\d{8}T\d{6}Z-`)
+	backupTime = lazy.Regexp(`-\d{8}T\d{6}Z-`)
 )
 
 // AccountName names an account.

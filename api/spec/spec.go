@@ -26,7 +26,6 @@ import (
 	"math"
 	"net/url"
 	"reflect"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -158,9 +157,10 @@ func newRoute[In, Out any](i Info) Route[In, Out] {
 // methods aren't inlined: Go compiles a wrapper of each method for each Route.
 func register(i Info, in, out reflect.Type) *Info {
 	i.In, i.Out = fieldsOf(in, i.ID), out
-	variables := regexp.MustCompile(`{(\w+)}`).FindAllString(i.Path, -1)
-	for n := range i.In {
-		i.In[n].Arg = 1 + slices.Index(variables, "{"+i.In[n].Tag.Get("path")+"}")
+	for n, f := range i.In {
+		if before, _, found := strings.Cut(i.Path, "{"+f.Tag.Get("path")+"}"); found {
+			i.In[n].Arg = 1 + strings.Count(before, "{")
+		}
 	}
 	i.Detail = strings.TrimSpace(i.Detail + " " + i.Needs.Doc())
 	if i.Status == 0 {

@@ -5,6 +5,7 @@
 //	datafile   parses the YAML, JSON and .env files that users write
 //	iolock     a lock that may be held during I/O
 //	kerberos   checks a Kerberos login, with only a keytab
+//	lazy       compiles a regular expression at its first use
 //	memnet     a listener for connections within the process
 //	memory     finds out how much memory the process may use, and keeps it below that
 //	phrase     words quantities and lists for messages

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra/doc"
 	"github.com/spf13/pflag"
 
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/server/config"
 )
@@ -138,7 +139,7 @@ func (m *markdown) globalFlags(root *cobra.Command) {
 
 // programHelp matches the paragraphs that the commands that run a program share. Its group is what
 // the command holds, such as "the lock".
-var programHelp = regexp.MustCompile(strings.Replace(regexp.QuoteMeta(command.WrapperEnv), `%\[1\]s`, "(.+)", 1))
+var programHelp = lazy.Regexp(strings.Replace(regexp.QuoteMeta(command.WrapperEnv), `%\[1\]s`, "(.+)", 1))
 
 // programLink replaces those paragraphs in the section of a command, and keeps their warning.
 const programLink = `
@@ -175,7 +176,7 @@ func (m *markdown) command(c *cobra.Command) {
 		m.printf("\n`%s`\n", usage)
 	}
 
-	help := programHelp.ReplaceAllString(cmp.Or(c.Long, c.Short+"."), programLink)
+	help := programHelp().ReplaceAllString(cmp.Or(c.Long, c.Short+"."), programLink)
 	m.printf("\n%s\n", fenced(strings.TrimSpace(help)))
 	if page := guides[c.Name()]; page != "" && c.Parent() == c.Root() {
 		m.printf("\nSee also [the guide](%s.md).\n", page)

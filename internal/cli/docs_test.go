@@ -58,7 +58,7 @@ func TestReferenceHasWholeHelp(t *testing.T) {
 		}
 		text = strings.ReplaceAll(text, `\|`, "|")
 
-		help := programHelp.ReplaceAllString(cmp.Or(c.Long, c.Short), "\n(#running-a-program)\n$1 is lost\n")
+		help := programHelp().ReplaceAllString(cmp.Or(c.Long, c.Short), "\n(#running-a-program)\n$1 is lost\n")
 		want := strings.Split(help+"\n"+c.Example, "\n")
 		own, _ := splitFlags(c)
 		for _, set := range own {

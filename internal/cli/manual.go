@@ -3,13 +3,13 @@ package cli
 import (
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	changelog "github.com/coord-kv/coord"
 	"github.com/coord-kv/coord/docs"
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/manual"
 )
@@ -104,16 +104,16 @@ func (p place) text() string {
 const changelogPage = "changelog"
 
 // releaseNumber matches 1.2, v1.2 and 1.2.0, which the changelog all calls 1.2, and 1.2.1.
-var releaseNumber = regexp.MustCompile(`^v?(\d+\.\d+(?:\.[1-9]\d*)?)(?:\.0)?$`)
+var releaseNumber = lazy.Regexp(`^v?(\d+\.\d+(?:\.[1-9]\d*)?)(?:\.0)?$`)
 
 // cutRelease narrows the changelog to the release that the first word names, if it names one. The
 // anchor of a release wouldn't do, because it ends in a date or a commit.
 func cutRelease(page string, words []string) (text string, rest []string) {
-	if len(words) == 0 || !releaseNumber.MatchString(words[0]) {
+	if len(words) == 0 || !releaseNumber().MatchString(words[0]) {
 		return page, words
 	}
 
-	start := releaseNumber.ReplaceAllString(words[0], "## $1 ")
+	start := releaseNumber().ReplaceAllString(words[0], "## $1 ")
 	for _, p := range passages(page) {
 		if strings.HasPrefix(p.text, start) {
 			text, _ = section(page, p.anchor)
@@ -141,7 +141,7 @@ func readPage(name string) string {
 		switch {
 		case isComment || isExtraGap:
 		case strings.Contains(line, "```"): // the pattern is slow, and a search reads every page
-			text.WriteString(testMark.ReplaceAllString(line, "$1"))
+			text.WriteString(testMark().ReplaceAllString(line, "$1"))
 		default:
 			text.WriteString(line)
 		}
@@ -150,10 +150,10 @@ func readPage(name string) string {
 }
 
 // testMark matches the first line of a code block with words after its language, which are for the tests of the examples.
-var testMark = regexp.MustCompile("(?m)^( *```\\w+) .*$")
+var testMark = lazy.Regexp("(?m)^( *```\\w+) .*$")
 
 // contentsEntry matches the title of a part, or the link to a page that is in the program.
-var contentsEntry = regexp.MustCompile(`(?m)^# (.+)\n\n- |\[(.+)\]\(([\w-]+|\.\./CHANGELOG)\.md\)$`)
+var contentsEntry = lazy.Regexp(`(?m)^# (.+)\n\n- |\[(.+)\]\(([\w-]+|\.\./CHANGELOG)\.md\)$`)
 
 // manualContents lists the pages by their parts. It leaves out a part whose pages aren't in the program.
 func manualContents() (string, error) {
@@ -163,7 +163,7 @@ func manualContents() (string, error) {
 	}
 	var b strings.Builder
 	part := ""
-	for _, m := range contentsEntry.FindAllStringSubmatch(string(summary), -1) {
+	for _, m := range contentsEntry().FindAllStringSubmatch(string(summary), -1) {
 		if m[1] != "" {
 			part = m[1] + ":\n"
 			b.WriteString("\n")
@@ -233,9 +233,9 @@ func section(page, anchor string) (text string, others []string) {
 	return strings.TrimSpace(b.String()) + "\n", nil
 }
 
-var notInAnchor = regexp.MustCompile(`[^\w\- ]`)
+var notInAnchor = lazy.Regexp(`[^\w\- ]`)
 
 // slug returns the anchor of a heading, as GitHub and mdBook generate it.
 func slug(heading string) string {
-	return strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(strings.TrimSpace(heading)), ""), " ", "-")
+	return strings.ReplaceAll(notInAnchor().ReplaceAllString(strings.ToLower(strings.TrimSpace(heading)), ""), " ", "-")
 }

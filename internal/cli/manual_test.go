@@ -32,7 +32,7 @@ func TestManualPages(t *testing.T) {
 var generatorMark = regexp.MustCompile(`<!--.*-->\n\n?`)
 
 func withoutMarks(page string) string {
-	return strings.TrimSpace(testMark.ReplaceAllString(generatorMark.ReplaceAllString(page, ""), "$1"))
+	return strings.TrimSpace(testMark().ReplaceAllString(generatorMark.ReplaceAllString(page, ""), "$1"))
 }
 
 // TestManualArguments: a section can be named as messages, alerts and links name it.

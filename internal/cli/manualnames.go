@@ -90,7 +90,7 @@ type pageTitle struct {
 
 func pageTitles() (titles []pageTitle) {
 	summary, _ := docs.Pages.ReadFile("SUMMARY.md") // embedded
-	for _, m := range contentsEntry.FindAllStringSubmatch(string(summary), -1) {
+	for _, m := range contentsEntry().FindAllStringSubmatch(string(summary), -1) {
 		if m[3] != "" {
 			title, _, _ := strings.Cut(m[2], ":")
 			titles = append(titles, pageTitle{manual.Name(m[3]), slug(title), slug(m[2])[len(slug(title)):]})

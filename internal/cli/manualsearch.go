@@ -6,13 +6,13 @@ import (
 	"io/fs"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"unicode"
 
 	"github.com/coord-kv/coord/docs"
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/manual"
 )
@@ -53,7 +53,7 @@ type searchedSection struct {
 	score                float64
 }
 
-var linkTarget = regexp.MustCompile(`\]\([^)\s]*\)`)
+var linkTarget = lazy.Regexp(`\]\([^)\s]*\)`)
 
 // searchedSections leaves out the changelog, because its history would crowd out the pages that
 // describe this release. Its callers share the result, and must not change it.
@@ -67,7 +67,7 @@ var searchedSections = sync.OnceValue(func() (sections []searchedSection) {
 				args:    page,
 				title:   searchable(page + " " + all[0].anchor),
 				heading: searchable(p.anchor),
-				text:    searchable(linkTarget.ReplaceAllString(p.text, " ")),
+				text:    searchable(linkTarget().ReplaceAllString(p.text, " ")),
 			}
 			if p.depth > 1 {
 				s.args += " " + p.anchor
@@ -124,10 +124,10 @@ func searchManual(words []string) []searchedSection {
 var (
 	// questionWord matches words that say little about the subject. The manual seldom has them, so
 	// they would otherwise count as much as the name of an option.
-	questionWord = regexp.MustCompile(`^(how|why|what|which|where|do|does|should|i|me|my|we|our)$`)
+	questionWord = lazy.Regexp(`^(how|why|what|which|where|do|does|should|i|me|my|we|our)$`)
 
 	// wordEnding lets "rename" find "renaming".
-	wordEnding = regexp.MustCompile(`^(.{4,})(ing|ed|e|y)$`)
+	wordEnding = lazy.Regexp(`^(.{4,})(ing|ed|e|y)$`)
 )
 
 // searchTerms returns the stem of each word and each pair of neighbours, with their weights. The
@@ -136,14 +136,14 @@ func searchTerms(words []string) map[string]float64 {
 	weights := map[string]float64{}
 	previous := ""
 	for word := range strings.FieldsSeq(searchable(strings.Join(words, " "))) {
-		if questionWord.MatchString(word) {
+		if questionWord().MatchString(word) {
 			weights[" "+word+" "], previous = 0.1, ""
 			continue
 		}
 
 		stem := " " + word
 		if len(word) > 3 { // "tls" and "dns" are no plurals
-			stem = " " + wordEnding.ReplaceAllString(singular(word), "$1")
+			stem = " " + wordEnding().ReplaceAllString(singular(word), "$1")
 		}
 
 		weights[stem] = 1

@@ -8,9 +8,9 @@ import (
 	"io/fs"
 	"net/http"
 	"path"
-	"regexp"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/front/console/web"
 )
 
@@ -38,7 +38,7 @@ const savedPage = `<!doctype html>
 </html>
 `
 
-var relativeImport = regexp.MustCompile(`from ?['"](\.[^'"]+)['"]`)
+var relativeImport = lazy.Regexp(`from ?['"](\.[^'"]+)['"]`)
 
 // export answers with the page and the current run as one file. Each module becomes a data URL. Such a module can't import by a
 // relative URL, so the imports go through an import map.
@@ -58,8 +58,8 @@ func (l *Lab) export(w http.ResponseWriter, _ *http.Request) {
 			case ".txt":
 				licences.Write(data)
 			case ".js":
-				data = relativeImport.ReplaceAllFunc(data, func(from []byte) []byte {
-					return fmt.Appendf(nil, "from %q", path.Join(path.Dir(name), string(relativeImport.FindSubmatch(from)[1])))
+				data = relativeImport().ReplaceAllFunc(data, func(from []byte) []byte {
+					return fmt.Appendf(nil, "from %q", path.Join(path.Dir(name), string(relativeImport().FindSubmatch(from)[1])))
 				})
 				modules[name] = "data:text/javascript;base64," + base64.StdEncoding.EncodeToString(data)
 			}

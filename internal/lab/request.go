@@ -5,12 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -85,10 +85,10 @@ func (q request) curl() string {
 	return s
 }
 
-var plainWord = regexp.MustCompile(`^[\w/.-]+$`)
+var plainWord = lazy.Regexp(`^[\w/.-]+$`)
 
 func quote(s string) string {
-	if plainWord.MatchString(s) {
+	if plainWord().MatchString(s) {
 		return s
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"

@@ -5,9 +5,10 @@ import (
 	"crypto/x509/pkix"
 	"fmt"
 	"net"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/coord-kv/coord/internal/base/lazy"
 )
 
 // Subject is a member or a client that needs a certificate.
@@ -17,7 +18,7 @@ type Subject struct {
 	Hosts  []string // host names and IP addresses at which clients reach a member; none keeps the current ones
 }
 
-var dnsName = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*$`)
+var dnsName = lazy.Regexp(`^[\w-]+(\.[\w-]+)*$`)
 
 // ParseMember parses NAME or NAME=HOST,HOST. It ignores ports, which certificates don't have.
 func ParseMember(text string) (Subject, error) {
@@ -35,7 +36,7 @@ func ParseMember(text string) (Subject, error) {
 		switch ip := net.ParseIP(host); {
 		case ip != nil:
 			host = ip.String()
-		case !dnsName.MatchString(strings.TrimPrefix(host, "*.")):
+		case !dnsName().MatchString(strings.TrimPrefix(host, "*.")):
 			return s, fmt.Errorf("%q isn't a host name or an IP address", given)
 		case strings.HasSuffix(host, memberDomain) && !strings.EqualFold(host, MemberHost(s.Name)):
 			return s, fmt.Errorf("the name %s would let %s act as another member", host, s.Name)
@@ -51,7 +52,7 @@ func checkNames(all []Subject) error {
 	for _, s := range all {
 		name := strings.ToLower(s.Name)
 		switch {
-		case len(name) > 63 || !dnsName.MatchString(name):
+		case len(name) > 63 || !dnsName().MatchString(name):
 			return fmt.Errorf("%q isn't a valid name: use 1 to 63 letters, digits, '-' and '_', with single dots between them", s.Name)
 		case name == CAFile || name == CAKeyFile:
 			return fmt.Errorf("the name %s is reserved for a file of the CA", s.Name)

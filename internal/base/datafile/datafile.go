@@ -9,22 +9,22 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/base/userfile"
 )
 
 // ErrEmpty is the error if a file has no values.
 var ErrEmpty = errors.New("it has no values; if that is intended, write {}")
 
-var extension = regexp.MustCompile(`\.([a-z0-9]+)`)
+var extension = lazy.Regexp(`\.([a-z0-9]+)`)
 
 // OtherFormat returns "toml" or "properties" for names such as shop.TOML, shop.properties.example
 // and shop.properties~, and otherwise "". This package doesn't parse those formats.
 func OtherFormat(name string) string {
-	for _, m := range slices.Backward(extension.FindAllStringSubmatch(strings.ToLower(filepath.Base(name)), -1)) {
+	for _, m := range slices.Backward(extension().FindAllStringSubmatch(strings.ToLower(filepath.Base(name)), -1)) {
 		switch m[1] {
 		case "toml", "properties":
 			return m[1]

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"github.com/tailscale/hujson"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/base/userfile"
 )
 
@@ -82,10 +82,10 @@ func firstRune(text string) rune {
 
 // fromYAML returns the documents that have a value. Templates and joined files may have empty ones.
 func fromYAML(text string) ([]*yaml.Node, error) {
-	if at := noBreak.FindStringIndex(text); at != nil {
+	if at := noBreak().FindStringIndex(text); at != nil {
 		return nil, errorAt(userfile.LineAt(text, at[0]), "there is a no-break space next to the key; replace it with a normal space")
 	}
-	d := yaml.NewDecoder(strings.NewReader(version12.ReplaceAllString(text, "%YAML 1.1")))
+	d := yaml.NewDecoder(strings.NewReader(version12().ReplaceAllString(text, "%YAML 1.1")))
 	var all []*yaml.Node
 	for {
 		var doc yaml.Node
@@ -104,25 +104,25 @@ func fromYAML(text string) ([]*yaml.Node, error) {
 }
 
 // version12 matches a line that some programs write at the start. The library rejects it, but can parse what follows.
-var version12 = regexp.MustCompile(`(?m)^%YAML 1\.2\b`)
+var version12 = lazy.Regexp(`(?m)^%YAML 1\.2\b`)
 
 // noBreak matches keys with no-break spaces, as in text copied from a web page. YAML wouldn't recognize these keys, or
 // would put them at the wrong level.
-var noBreak = regexp.MustCompile(`(?m)^[ \x{a0}]*(?:- )?[\w."'/-]+:\x{a0}|^ *\x{a0}[ \x{a0}]*[\w."'/-]+:(?:\s|$)`)
+var noBreak = lazy.Regexp(`(?m)^[ \x{a0}]*(?:- )?[\w."'/-]+:\x{a0}|^ *\x{a0}[ \x{a0}]*[\w."'/-]+:(?:\s|$)`)
 
 var (
-	yamlLine     = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
-	unknownAlias = regexp.MustCompile(`unknown anchor '(.*)' referenced`)
+	yamlLine     = lazy.Regexp(`^yaml: (?:line (\d+): )?`)
+	unknownAlias = lazy.Regexp(`unknown anchor '(.*)' referenced`)
 )
 
 // yamlError returns an error with its line. The library's error has no line if it is the first one, or if a character
 // isn't allowed in YAML.
 func yamlError(text string, err error) error {
-	m := yamlLine.FindStringSubmatch(err.Error())
+	m := yamlLine().FindStringSubmatch(err.Error())
 	if m == nil {
 		return errorAt(0, "it is not YAML: %v", err)
 	}
-	if alias := unknownAlias.FindStringSubmatch(err.Error()); alias != nil { // its name may be a password
+	if alias := unknownAlias().FindStringSubmatch(err.Error()); alias != nil { // its name may be a password
 		return errorAt(userfile.LineAt(text, max(0, strings.Index(text, "*"+alias[1]))), "unknown alias; put quotes around a value that begins with *")
 	}
 	line, _ := strconv.Atoi(m[1])
@@ -179,7 +179,7 @@ func fromJSON(text string) ([]*yaml.Node, error) {
 	return fromYAML(strings.ReplaceAll(string(v.Pack()), "\t", " "))
 }
 
-var jsonPlace = regexp.MustCompile(`^hujson: line (\d+), column \d+: `)
+var jsonPlace = lazy.Regexp(`^hujson: line (\d+), column \d+: `)
 
 func parseJSON(text string) (hujson.Value, error) {
 	if line := tooDeep(text); line > 0 {
@@ -198,7 +198,7 @@ func parseJSON(text string) (hujson.Value, error) {
 }
 
 func jsonError(err error) error {
-	m := jsonPlace.FindStringSubmatch(err.Error())
+	m := jsonPlace().FindStringSubmatch(err.Error())
 	if m == nil {
 		return errorAt(0, "it is not JSON: %v", err)
 	}

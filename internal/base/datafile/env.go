@@ -4,9 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/coord-kv/coord/internal/base/lazy"
 )
 
 // .env files follow the rules of Docker Compose. Values about which the tools that read these files disagree are
@@ -26,7 +27,7 @@ func isStructured(name string) bool {
 	return slices.Contains([]string{".yaml", ".yml", ".json", ".jsonc", ".json5"}, strings.ToLower(filepath.Ext(name)))
 }
 
-var assignment = regexp.MustCompile(`^[ \t\x{a0}]*(?:export[ \t\x{a0}]+)?([A-Za-z0-9_.-]+)[ \t\x{a0}]*=`)
+var assignment = lazy.Regexp(`^[ \t\x{a0}]*(?:export[ \t\x{a0}]+)?([A-Za-z0-9_.-]+)[ \t\x{a0}]*=`)
 
 // looksLikeEnv reports whether the first line that isn't empty or a comment is an assignment. It is for texts without a
 // file name.
@@ -34,7 +35,7 @@ func looksLikeEnv(text string) bool {
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
 		if line != "" && line[0] != '#' {
-			return assignment.MatchString(line)
+			return assignment().MatchString(line)
 		}
 	}
 	return false
@@ -57,7 +58,7 @@ func parseEnv(text string, expand expander, repeated func(line int, name string,
 			text, line = after, line+1
 			continue
 		}
-		m := assignment.FindStringSubmatch(text)
+		m := assignment().FindStringSubmatch(text)
 		if m == nil {
 			return nil, errorAt(line, "it is not NAME=value")
 		}
@@ -101,26 +102,26 @@ func envValue(s string) (value, rest string, err error) {
 		return value, after, nil
 	}
 	value, rest, _ = strings.Cut(s, "\n")
-	if at := comment.FindStringIndex(value); at != nil {
+	if at := comment().FindStringIndex(value); at != nil {
 		value = value[:at[0]]
 	}
 	value = strings.Trim(value, blank)
 	if strings.HasPrefix(value, "`") {
 		return "", "", errors.New("only some tools accept ` as a quote; use ' or \"")
 	}
-	if strings.Contains(value, `\$`) && reference.MatchString(value) {
+	if strings.Contains(value, `\$`) && reference().MatchString(value) {
 		return "", "", errors.New(`only some tools accept \$ outside of quotes; put the value in quotes`)
 	}
 	return value, rest, nil
 }
 
-var comment = regexp.MustCompile(`[ \t]#`)
+var comment = lazy.Regexp(`[ \t]#`)
 
-var reference = regexp.MustCompile(`\$(?:\{[^}\n]*\}?|\(|[A-Za-z_][A-Za-z0-9_]*)`)
+var reference = lazy.Regexp(`\$(?:\{[^}\n]*\}?|\(|[A-Za-z_][A-Za-z0-9_]*)`)
 
 // unexpanded is an expander that rejects references.
 func unexpanded(value string, _ int, _ map[string]string) (string, error) {
-	found := reference.FindString(value)
+	found := reference().FindString(value)
 	if found == "" {
 		return value, nil
 	}

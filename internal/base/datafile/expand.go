@@ -3,8 +3,9 @@ package datafile
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
+
+	"github.com/coord-kv/coord/internal/base/lazy"
 )
 
 // Env returns the assignments of an .env file. As in Docker Compose, a value may refer to earlier ones: $A, ${A}, and
@@ -37,8 +38,8 @@ const maxNesting = 100
 const literally = "to use it literally, put the value in single quotes"
 
 var (
-	variable = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*`)
-	braced   = regexp.MustCompile(`^\{([A-Za-z_][A-Za-z0-9_]*)(\}|:?[-+?])`)
+	variable = lazy.Regexp(`^[A-Za-z_][A-Za-z0-9_]*`)
+	braced   = lazy.Regexp(`^\{([A-Za-z_][A-Za-z0-9_]*)(\}|:?[-+?])`)
 )
 
 // text expands up to the end of the value, or in a default up to its closing brace. A default that doesn't apply isn't used, so its
@@ -74,11 +75,11 @@ func (x *expansion) text(depth int, used bool) (string, error) {
 
 // dollar expands what follows a dollar sign.
 func (x *expansion) dollar(depth int, used bool) (string, error) {
-	if name := variable.FindString(x.rest); name != "" {
+	if name := variable().FindString(x.rest); name != "" {
 		x.rest = x.rest[len(name):]
 		return x.lookUp(name, "a variable of the form $NAME", used) // the name may be part of a password
 	}
-	if m := braced.FindStringSubmatch(x.rest); m != nil {
+	if m := braced().FindStringSubmatch(x.rest); m != nil {
 		x.rest = x.rest[len(m[0]):]
 		return x.conditional(m[1], m[2], depth, used)
 	}

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/coord-kv/coord/internal/base/lazy"
 )
 
 // Principal is the name of a client or a service.
@@ -42,9 +44,9 @@ type rule struct {
 }
 
 var (
-	ruleSyntax = regexp.MustCompile(`^(?:DEFAULT|RULE:\[([1-9]):([^\]]*)\](\([^)]*\))?(s/([^/]*)/([^/]*)/(g)?)?)`)
-	parameter  = regexp.MustCompile(`\$\d*`)
-	reference  = regexp.MustCompile(`\\.|\$\d?`)
+	ruleSyntax = lazy.Regexp(`^(?:DEFAULT|RULE:\[([1-9]):([^\]]*)\](\([^)]*\))?(s/([^/]*)/([^/]*)/(g)?)?)`)
+	parameter  = lazy.Regexp(`\$\d*`)
+	reference  = lazy.Regexp(`\\.|\$\d?`)
 )
 
 // ParseRules reads rules in ZooKeeper's notation, with the regular expressions of Go.
@@ -52,7 +54,7 @@ func ParseRules(text string) (Rules, error) {
 	var all []rule
 	var texts []string
 	for rest := strings.TrimSpace(text); rest != ""; {
-		m := ruleSyntax.FindStringSubmatch(rest)
+		m := ruleSyntax().FindStringSubmatch(rest)
 		if m == nil {
 			return Rules{}, fmt.Errorf("has %.60q, which is neither DEFAULT nor RULE:[N:FORMAT](PATTERN)s/FROM/TO/", rest)
 		}
@@ -74,7 +76,7 @@ func ParseRules(text string) (Rules, error) {
 func parseRule(m []string) (r rule, err error) {
 	r.parts, _ = strconv.Atoi(m[1])
 	r.format, r.everywhere = m[2], m[7] != ""
-	for _, s := range parameter.FindAllString(r.format, -1) {
+	for _, s := range parameter().FindAllString(r.format, -1) {
 		if i, err := strconv.Atoi(s[1:]); err != nil || i > r.parts {
 			return r, fmt.Errorf("its format has %s, but only $0 to $%d exist", s, r.parts)
 		}
@@ -91,7 +93,7 @@ func parseRule(m []string) (r rule, err error) {
 		return r, err
 	}
 	// Java reads $1_x as a group and text, and escapes with a backslash. Go would read a group with the name 1_x.
-	r.to = reference.ReplaceAllStringFunc(m[6], func(s string) string {
+	r.to = reference().ReplaceAllStringFunc(m[6], func(s string) string {
 		if s[0] == '\\' {
 			return strings.ReplaceAll(s[1:], "$", "$$")
 		}
@@ -112,7 +114,7 @@ func (r rule) apply(p Principal, home string) (name string, fits bool) {
 		return "", false
 	}
 	values := append([]string{p.Realm}, p.Parts...)
-	name = parameter.ReplaceAllStringFunc(r.format, func(s string) string {
+	name = parameter().ReplaceAllStringFunc(r.format, func(s string) string {
 		i, _ := strconv.Atoi(s[1:])
 		return values[i]
 	})

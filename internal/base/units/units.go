@@ -8,9 +8,10 @@ import (
 	"fmt"
 	"math"
 	"math/big"
-	"regexp"
 	"strings"
 	"time"
+
+	"github.com/coord-kv/coord/internal/base/lazy"
 )
 
 // maxText keeps the cost of a long text low, and the text out of an error.
@@ -25,8 +26,8 @@ var (
 	errInt      = errors.New("must be a whole number")
 
 	// quantity matches a number and its unit, which may be empty.
-	quantity     = regexp.MustCompile(`^(-?` + decimal + `) *([a-zA-Z]*)$`)
-	durationPart = regexp.MustCompile(`^(` + decimal + `) *(\pL+) *`)
+	quantity     = lazy.Regexp(`^(-?` + decimal + `) *([a-zA-Z]*)$`)
+	durationPart = lazy.Regexp(`^(` + decimal + `) *(\pL+) *`)
 )
 
 const day = 24 * time.Hour
@@ -50,13 +51,13 @@ func Duration(s string) (time.Duration, error) {
 	if s == "" || len(s) > maxText {
 		return 0, errDuration
 	}
-	if m := quantity.FindStringSubmatch(s); m != nil && m[2] == "" {
+	if m := quantity().FindStringSubmatch(s); m != nil && m[2] == "" {
 		return 0, fmt.Errorf("needs a unit, such as %ss or %[1]sms", s)
 	}
 
 	var sum time.Duration
 	for s != "" {
-		m := durationPart.FindStringSubmatch(s)
+		m := durationPart().FindStringSubmatch(s)
 		if m == nil {
 			return 0, errDuration
 		}
@@ -122,7 +123,7 @@ func Size(s string) (int64, error) {
 	if len(s) > maxText {
 		return 0, errSize
 	}
-	m := quantity.FindStringSubmatch(s)
+	m := quantity().FindStringSubmatch(s)
 	if m == nil || s[0] == '-' {
 		return 0, errSize
 	}
@@ -179,14 +180,14 @@ func Limit(s string) (int64, error) {
 }
 
 var (
-	leadingZeros = regexp.MustCompile(`^([-+]?)0[0_]*(\d)`)
-	thousands    = regexp.MustCompile(`^\d{1,3}(,\d{3})+$`)
+	leadingZeros = lazy.Regexp(`^([-+]?)0[0_]*(\d)`)
+	thousands    = lazy.Regexp(`^\d{1,3}(,\d{3})+$`)
 )
 
 // Int reads a whole number. It is decimal unless it begins with 0x, 0o or 0b: 010 is ten, because
 // date(1) and file names pad numbers with zeros.
 func Int[T int | int32 | int64 | uint32 | uint64](s string) (T, error) {
-	s = leadingZeros.ReplaceAllString(strings.TrimSpace(s), "$1$2")
+	s = leadingZeros().ReplaceAllString(strings.TrimSpace(s), "$1$2")
 	if len(s) > maxText {
 		return 0, errInt
 	}
@@ -211,10 +212,10 @@ func Int[T int | int32 | int64 | uint32 | uint64](s string) (T, error) {
 }
 
 func notInt(s string) error {
-	if thousands.MatchString(s) {
+	if thousands().MatchString(s) {
 		return fmt.Errorf("%w without commas: write %s", errInt, strings.ReplaceAll(s, ",", ""))
 	}
-	if m := quantity.FindStringSubmatch(s); m != nil {
+	if m := quantity().FindStringSubmatch(s); m != nil {
 		if unit, ok := map[string]int64{"k": 1e3, "K": 1e3, "M": 1e6}[m[2]]; ok {
 			n, _ := times(m[1], unit)
 			return fmt.Errorf("%w without a unit, such as %s", errInt, n)

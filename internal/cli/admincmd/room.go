@@ -7,10 +7,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/base/units"
@@ -96,7 +96,7 @@ func (m *plannedMember) applyUnit(ctx context.Context, file string) {
 		}
 
 		maxData := values[config.EnvName("max-data")]
-		if flag := maxDataFlag.FindStringSubmatch(start); flag != nil {
+		if flag := maxDataFlag().FindStringSubmatch(start); flag != nil {
 			maxData = flag[1]
 		}
 		if n, err := units.Size(maxData); err == nil {
@@ -117,8 +117,8 @@ func (m *plannedMember) applyUnit(ctx context.Context, file string) {
 }
 
 var (
-	maxDataFlag = regexp.MustCompile(` --max-data[= ](\S+)`)
-	variable    = regexp.MustCompile(`(?m)^\s*(GOMEMLIMIT|COORD_\w+) *= *["']?([\w. ]*)`)
+	maxDataFlag = lazy.Regexp(` --max-data[= ](\S+)`)
+	variable    = lazy.Regexp(`(?m)^\s*(GOMEMLIMIT|COORD_\w+) *= *["']?([\w. ]*)`)
 )
 
 // unitSettings returns some properties and variables of a unit. Without systemd, it returns none.
@@ -144,7 +144,7 @@ func unitSettings(ctx context.Context, unit string) map[string]string {
 		text, _ := os.ReadFile(name) // it may be only for root, as whom move.sh runs
 		lines += "\n" + string(text)
 	}
-	for _, v := range variable.FindAllStringSubmatch(lines, -1) {
+	for _, v := range variable().FindAllStringSubmatch(lines, -1) {
 		values[v[1]] = v[2]
 	}
 	return values

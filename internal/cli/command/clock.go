@@ -2,19 +2,20 @@ package command
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/coord-kv/coord/internal/base/lazy"
 )
 
 // The parts of a time, in lower case. Programs print them in many orders, so parseTime takes out one after the other.
 var (
-	clockPart   = regexp.MustCompile(`(?:^| |(\d)t)(\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?(?: ?[ap]m)?|\d\d? ?[ap]m)`)
-	offsetPart  = regexp.MustCompile(`(?:^| )(?:gmt|utc)?([+-])(\d\d?):?(\d\d)?(?: |$)`)
-	weekdayPart = regexp.MustCompile(`^(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*$`)
-	monthPart   = regexp.MustCompile(`^(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*$`)
-	zonePart    = regexp.MustCompile(`^[a-z]{1,5}$`)
+	clockPart   = lazy.Regexp(`(?:^| |(\d)t)(\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?(?: ?[ap]m)?|\d\d? ?[ap]m)`)
+	offsetPart  = lazy.Regexp(`(?:^| )(?:gmt|utc)?([+-])(\d\d?):?(\d\d)?(?: |$)`)
+	weekdayPart = lazy.Regexp(`^(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*$`)
+	monthPart   = lazy.Regexp(`^(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*$`)
+	zonePart    = lazy.Regexp(`^[a-z]{1,5}$`)
 
 	clockLayouts = []string{"15:04", "15:04:05", "3pm", "3:04pm", "3:04:05pm"}
 	dateLayouts  = []string{time.DateOnly, "2006/01/02", "Jan 2 2006", "2 Jan 2006"}
@@ -79,7 +80,7 @@ func parseTime(s string, now time.Time) (time.Time, error) {
 
 // splitTime takes a time apart. A date alone means its midnight.
 func splitTime(s string) (w wallTime, ok bool) {
-	m := clockPart.FindStringSubmatchIndex(s)
+	m := clockPart().FindStringSubmatchIndex(s)
 	if m != nil {
 		w.clock, ok = parseAny(clockLayouts, strings.ReplaceAll(s[m[4]:m[5]], " ", ""))
 		if !ok {
@@ -87,7 +88,7 @@ func splitTime(s string) (w wallTime, ok bool) {
 		}
 		s = s[:max(m[0], m[3])] + " " + s[m[1]:]
 	}
-	if o := offsetPart.FindStringSubmatch(s); o != nil {
+	if o := offsetPart().FindStringSubmatch(s); o != nil {
 		t, err := time.Parse("-0700", fmt.Sprintf("%s%02s%02s", o[1], o[2], o[3]))
 		if err != nil {
 			return w, false
@@ -99,12 +100,12 @@ func splitTime(s string) (w wallTime, ok bool) {
 	weekday := false
 	for _, word := range strings.FieldsFunc(s, func(r rune) bool { return strings.ContainsRune(" ,()", r) }) {
 		switch {
-		case weekdayPart.MatchString(word):
+		case weekdayPart().MatchString(word):
 			weekday = true
 		case word == "at":
-		case monthPart.MatchString(word):
+		case monthPart().MatchString(word):
 			date = append(date, word[:3]) // browsers write "Sept"
-		case zonePart.MatchString(word) && word != "today" && w.zoneName == "":
+		case zonePart().MatchString(word) && word != "today" && w.zoneName == "":
 			w.zoneName = word
 		default:
 			date = append(date, word)

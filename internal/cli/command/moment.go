@@ -3,13 +3,13 @@ package command
 import (
 	"errors"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/op"
 )
@@ -41,7 +41,7 @@ func parseMoment(s string, now time.Time) (string, error) {
 	if z, err := strconv.ParseUint(digits, base, 63); err == nil {
 		return Decimal(op.Zxid(z)), nil
 	}
-	if unixSeconds.MatchString(s) {
+	if unixSeconds().MatchString(s) {
 		seconds, _ := strconv.ParseFloat(strings.TrimPrefix(s, "@"), 64)
 		return FormatMoment(time.UnixMilli(int64(math.Round(seconds * 1000)))), nil
 	}
@@ -59,12 +59,12 @@ func parseMoment(s string, now time.Time) (string, error) {
 func FormatMoment(t time.Time) string { return string(op.Time(t.UnixMilli()).Append(nil)) }
 
 // unixSeconds matches the forms of a Unix time that can't be a zxid.
-var unixSeconds = regexp.MustCompile(`^(@\d{1,11}(\.\d+)?|\d{10}\.\d+)$`)
+var unixSeconds = lazy.Regexp(`^(@\d{1,11}(\.\d+)?|\d{10}\.\d+)$`)
 
 // These match the "a" and the comma of "a day, 2 hours ago".
 var (
-	article   = regexp.MustCompile(`\ban? `)
-	afterUnit = regexp.MustCompile(`(\pL),`)
+	article   = lazy.Regexp(`\ban? `)
+	afterUnit = lazy.Regexp(`(\pL),`)
 )
 
 // parseAge reads "10m", "1d2h ago" or "2 weeks ago". As for date(1), "yesterday" is this time of the day before.
@@ -76,7 +76,7 @@ func parseAge(s string, now time.Time) (time.Time, bool) {
 		return now.AddDate(0, 0, -1), true
 	}
 
-	s = afterUnit.ReplaceAllString(strings.TrimSuffix(s, "ago"), "$1 ")
-	age, err := units.Duration(article.ReplaceAllString(s, "1"))
+	s = afterUnit().ReplaceAllString(strings.TrimSuffix(s, "ago"), "$1 ")
+	age, err := units.Duration(article().ReplaceAllString(s, "1"))
 	return now.Add(-age), err == nil && !strings.ContainsAny(s, "+-") // a sign could mean either way
 }

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
 )
 
@@ -72,14 +72,14 @@ func (s *configRunner) addVariables(out *outcome, values map[string]string) erro
 
 // onlyPlaceholder matches a value such as ${PORT:80}, and captures the default. It doesn't match
 // ${PORT:-1}, whose default is -1 for Spring and 1 for a shell.
-var onlyPlaceholder = regexp.MustCompile(`^\$\{[\w.-]+:([^-+=?{}][^{}]*)?\}$`)
+var onlyPlaceholder = lazy.Regexp(`^\$\{[\w.-]+:([^-+=?{}][^{}]*)?\}$`)
 
 // useDefault replaces a placeholder for v itself by its default, if there is one and the
 // environment lacks the variable. It reports whether it has.
 func useDefault(v *appconfig.Variable) bool {
 	_, isSet := os.LookupEnv(v.Name)
 	_, isSetAsWritten := os.LookupEnv(v.OwnPlaceholder())
-	m := onlyPlaceholder.FindStringSubmatch(v.Value)
+	m := onlyPlaceholder().FindStringSubmatch(v.Value)
 	if isSet || isSetAsWritten || m == nil {
 		return false
 	}

@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 	"sync"
 
 	"github.com/coord-kv/coord/coord/discovery"
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cli/command"
 	algorithm "github.com/coord-kv/coord/internal/recipe/discovery"
@@ -46,7 +46,7 @@ func (e *unreadService) Error() string {
 
 // plainAddress matches what is safe in the configuration file of another program. A client that writes the node of an instance
 // directly can store any text as the address, and so can the zone of an IPv6 address.
-var plainAddress = regexp.MustCompile(`^[\w.:%-]+$`)
+var plainAddress = lazy.Regexp(`^[\w.:%-]+$`)
 
 // begin is called before the templates are executed. All of them then get the same instances.
 func (l *listedServices) begin() { l.used = map[string][]discovery.Instance{} }
@@ -65,7 +65,7 @@ func (l *listedServices) list(ctx context.Context, name string, tags []string) (
 		l.used[name] = all
 	}
 	matching := slices.DeleteFunc(slices.Clone(all), func(x discovery.Instance) bool {
-		unusable := !plainAddress.MatchString(x.Address) || x.Port == 0 // nginx would refuse the whole file
+		unusable := !plainAddress().MatchString(x.Address) || x.Port == 0 // nginx would refuse the whole file
 		return unusable || slices.ContainsFunc(tags, func(t string) bool { return !slices.Contains(x.Tags, t) })
 	})
 	return discovery.InUse(matching), nil

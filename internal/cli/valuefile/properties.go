@@ -2,7 +2,6 @@ package valuefile
 
 import (
 	"errors"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -10,13 +9,14 @@ import (
 	"github.com/magiconair/properties"
 
 	"github.com/coord-kv/coord/internal/base/datafile"
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/base/userfile"
 )
 
 const space = " \t\f"
 
 // separator matches the comment with which Spring divides a file into documents.
-var separator = regexp.MustCompile(`^[#!]---[ \t\f]*$`)
+var separator = lazy.Regexp(`^[#!]---[ \t\f]*$`)
 
 // propertySections reads the format of java.util.Properties. Of two lines with the same key, the last one counts.
 //
@@ -26,7 +26,7 @@ func propertySections(text string) ([]datafile.Section, error) {
 	var current map[string]string
 	lines := strings.Split(text, "\n")
 	for i := 0; i < len(lines); i++ {
-		if separator.MatchString(lines[i]) && !followsComment(lines, i) {
+		if separator().MatchString(lines[i]) && !followsComment(lines, i) {
 			current = nil
 		}
 		first := i + 1
@@ -75,7 +75,7 @@ func logicalLine(lines []string) (string, int) {
 }
 
 // escape matches each escape, and a surrogate pair as one.
-var escape = regexp.MustCompile(`\\u[dD][89abAB][[:xdigit:]]{2}\\u[dD][c-fC-F][[:xdigit:]]{2}|\\u[[:xdigit:]]{4}|\\.`)
+var escape = lazy.Regexp(`\\u[dD][89abAB][[:xdigit:]]{2}\\u[dD][c-fC-F][[:xdigit:]]{2}|\\u[[:xdigit:]]{4}|\\.`)
 
 // property parses a logical line. It first finds all errors that the library could have, whose messages would quote the value.
 func property(line string) (map[string]string, error) {
@@ -83,7 +83,7 @@ func property(line string) (map[string]string, error) {
 	if strings.HasPrefix(line, "=") || strings.HasPrefix(line, ":") {
 		err = errors.New("the key is missing")
 	}
-	line = escape.ReplaceAllStringFunc(line, func(e string) string {
+	line = escape().ReplaceAllStringFunc(line, func(e string) string {
 		switch {
 		case e == `\u`:
 			err = errors.New(`\u needs four hexadecimal digits; write \\ for a backslash`)

@@ -10,11 +10,11 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/coord-kv/coord/internal/base/datafile"
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/protocol/treefile"
@@ -102,10 +102,10 @@ func parse(name string, raw []byte, text, format string) (_ []datafile.Section, 
 
 // quotedAssignment matches what coord config get -o env writes for a key. Its line ends without a
 // carriage return, so one between the quotes is part of the value.
-var quotedAssignment = regexp.MustCompile(`(?m)^(\w+)=(?:'[^']*'(?:\\''[^']*')*|"[^"]*")\n`)
+var quotedAssignment = lazy.Regexp(`(?m)^(\w+)=(?:'[^']*'(?:\\''[^']*')*|"[^"]*")\n`)
 
 func envValues(text string, raw []byte) (map[string]string, error) {
-	for _, m := range quotedAssignment.FindAllSubmatch(raw, -1) {
+	for _, m := range quotedAssignment().FindAllSubmatch(raw, -1) {
 		if slices.Contains(m[0], '\r') {
 			return nil, fmt.Errorf(`the value of %s has a carriage return, which would be lost; remove it, write it as \r in double quotes, or use YAML`, m[1])
 		}
@@ -135,8 +135,8 @@ func exportValues(raw []byte) (map[string]string, error) {
 }
 
 var (
-	tomlTable  = regexp.MustCompile(`(?m)^\s*\[+[\w."-]+\]+\s*(#.*)?$`)
-	assignment = regexp.MustCompile(`(?m)^[ \t]*[\w.\[\]-]+[ \t]*=`)
+	tomlTable  = lazy.Regexp(`(?m)^\s*\[+[\w."-]+\]+\s*(#.*)?$`)
+	assignment = lazy.Regexp(`(?m)^[ \t]*[\w.\[\]-]+[ \t]*=`)
 )
 
 // withLikelyFormat adds a proposal to the error of a file whose name says nothing, such as server.conf. The format isn't
@@ -150,14 +150,14 @@ func withLikelyFormat(err error, name, text string) error {
 	}
 	_, notTOML := tomlValues(text)
 	switch {
-	case !assignment.MatchString(text):
+	case !assignment().MatchString(text):
 	case !datafile.IsEnv(name, text) && hasOnlyVariables(text):
 		return &ChoiceError{"its name doesn't tell its format, and it looks like .env", "format", "env"}
-	case notTOML == nil && (tomlTable.MatchString(text) || !datafile.IsEnv(name, text)):
+	case notTOML == nil && (tomlTable().MatchString(text) || !datafile.IsEnv(name, text)):
 		return &ChoiceError{"its name doesn't tell its format, and it looks like TOML", "format", "toml"}
 	case datafile.IsEnv(name, text):
 		return fmt.Errorf("%w\nit is read as .env; for another format, add --format", err)
-	case !tomlTable.MatchString(text):
+	case !tomlTable().MatchString(text):
 		return &ChoiceError{"its name doesn't tell its format; it looks like Java's properties, or like .env (--format env)", "format", "properties"}
 	default:
 		return fmt.Errorf("it looks like an INI file, which can only be stored as one value, with a KEY before -f and without --replace\n%w", notTOML)

@@ -8,11 +8,11 @@ import (
 	"log/slog"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/internal/protocol/platform"
 )
@@ -32,8 +32,8 @@ const (
 const StandbyMark = "standby"
 
 var (
-	segmentName    = regexp.MustCompile(`^wal-([0-9]{16})\.log$`)
-	checkpointName = regexp.MustCompile(`^checkpoint-[0-9]{20}-[0-9a-f]{8}\.ckp$`)
+	segmentName    = lazy.Regexp(`^wal-([0-9]{16})\.log$`)
+	checkpointName = lazy.Regexp(`^checkpoint-[0-9]{20}-[0-9a-f]{8}\.ckp$`)
 )
 
 func segmentFile(seq uint64) string { return fmt.Sprintf("wal-%016d.log", seq) }
@@ -46,7 +46,7 @@ func checkpointFile(index uint64, sum [32]byte) string {
 // that has no log.
 func HasLog(dir string) bool {
 	entries, _ := os.ReadDir(dir)
-	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return segmentName.MatchString(e.Name()) })
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return segmentName().MatchString(e.Name()) })
 }
 
 // InUse reports whether a process has opened the data directory of a member. Open reports all other obstacles.
@@ -69,19 +69,19 @@ func isOwnFile(name string) bool {
 	case lockName, markName, manifestName, reserveName, receiveName, StandbyMark:
 		return true
 	}
-	return segmentName.MatchString(name) || checkpointName.MatchString(name)
+	return segmentName().MatchString(name) || checkpointName().MatchString(name)
 }
 
 // systemName matches the entries that file systems and file servers create, besides hidden directories: for recovery,
 // snapshots, quotas and journals, and for files that were deleted while they were open.
-var systemName = regexp.MustCompile(`^(lost\+found|[.~#]snapshot|#recycle|@eaDir|System Volume Information|\$RECYCLE\.BIN|` +
+var systemName = lazy.Regexp(`^(lost\+found|[.~#]snapshot|#recycle|@eaDir|System Volume Information|\$RECYCLE\.BIN|` +
 	`a?quota\.(user|group|project)|\.(sujournal|journal|DS_Store|VolumeIcon\.icns)|\.(nfs|fuse_hidden|_).*)$`)
 
 // isSystemFile reports whether a store ignores an entry of its directory. That holds for all hidden directories, such as
 // .zfs and .snap, because each file system has its own, and some can't be removed. Other hidden files, such as .profile,
 // show that the directory has another purpose.
 func isSystemFile(i vfs.Info) bool {
-	return (i.Mode.IsDir() && strings.HasPrefix(i.Name, ".")) || systemName.MatchString(i.Name)
+	return (i.Mode.IsDir() && strings.HasPrefix(i.Name, ".")) || systemName().MatchString(i.Name)
 }
 
 // Permissions of other users. Those of the group only cause a warning, because Kubernetes (fsGroup) grants them for all
@@ -174,9 +174,9 @@ func checkCopy(dir, name, original string, infos []vfs.Info) error {
 	replaced := slices.ContainsFunc(infos, func(i vfs.Info) bool { return i.Name == original })
 	switch {
 	case replaced, len(files.segments) == 0:
-	case segmentName.MatchString(original): // the start checks that the checkpoint leaves no gap
+	case segmentName().MatchString(original): // the start checks that the checkpoint leaves no gap
 		replaced = len(files.checkpoints) > 0 && original < files.segments[0]
-	case checkpointName.MatchString(original): // the start checks that the current one exists
+	case checkpointName().MatchString(original): // the start checks that the current one exists
 		replaced = len(files.checkpoints) > 0
 	default:
 		replaced = original != manifestName && original != markName

@@ -168,7 +168,7 @@ func TestFilesThatDontBelongTogether(t *testing.T) {
 	var first, last uint64
 	var checkpoint string
 	for name := range img.files {
-		if m := segmentName.FindStringSubmatch(name); m != nil {
+		if m := segmentName().FindStringSubmatch(name); m != nil {
 			var seq uint64
 			for _, c := range m[1] {
 				seq = seq*10 + uint64(c-'0')
@@ -178,7 +178,7 @@ func TestFilesThatDontBelongTogether(t *testing.T) {
 			}
 			last = max(last, seq)
 		}
-		if checkpointName.MatchString(name) {
+		if checkpointName().MatchString(name) {
 			checkpoint = name
 		}
 	}
@@ -278,7 +278,7 @@ func otherDir(t testing.TB) image {
 
 func (img image) checkpoint(t testing.TB) []byte {
 	for name, content := range img.files {
-		if checkpointName.MatchString(name) {
+		if checkpointName().MatchString(name) {
 			return content
 		}
 	}

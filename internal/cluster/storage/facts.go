@@ -96,7 +96,7 @@ func parseCheckpoint(b []byte) (*Info, error) {
 	file := string(d.bytes())
 	i := d.info()
 	i.File = file
-	if !checkpointName.MatchString(file) {
+	if !checkpointName().MatchString(file) {
 		d.fail()
 	}
 	return i, d.done()

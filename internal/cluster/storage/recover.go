@@ -128,9 +128,9 @@ func (s *Store) list() (listing, error) {
 func listingOf(infos []vfs.Info) (l listing) {
 	for _, i := range infos {
 		switch {
-		case segmentName.MatchString(i.Name):
+		case segmentName().MatchString(i.Name):
 			l.segments = append(l.segments, i.Name)
-		case checkpointName.MatchString(i.Name):
+		case checkpointName().MatchString(i.Name):
 			l.checkpoints = append(l.checkpoints, i.Name)
 		case i.Name == markName:
 			l.mark = true

@@ -62,7 +62,7 @@ func consecutive(names []string) (seqs []uint64, strays []string) {
 	// The numbers have a fixed width, so this is their numeric order.
 	slices.Sort(names)
 	for _, name := range names {
-		seq, err := strconv.ParseUint(segmentName.FindStringSubmatch(name)[1], 10, 64)
+		seq, err := strconv.ParseUint(segmentName().FindStringSubmatch(name)[1], 10, 64)
 		if err != nil {
 			panic(err) // can't happen: 16 digits always fit
 		}

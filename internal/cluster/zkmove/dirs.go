@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/base/userfile"
 )
 
@@ -52,7 +52,7 @@ func filesIn(dir string) string {
 	}
 	entries, _ := os.ReadDir(dir)
 	full, _ := filepath.Abs(dir)
-	if filepath.Base(full) == versionDir || slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return fileName.MatchString(e.Name()) }) {
+	if filepath.Base(full) == versionDir || slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return fileName().MatchString(e.Name()) }) {
 		return filepath.Clean(dir)
 	}
 	return below
@@ -71,7 +71,7 @@ func sameFile(a, b string) bool {
 
 // readConfig returns dataDir and dataLogDir of a zoo.cfg. The latter may be empty.
 func readConfig(name string) (data, logs string, err error) {
-	if fileName.MatchString(filepath.Base(name)) {
+	if fileName().MatchString(filepath.Base(name)) {
 		return "", "", &Error{name, -1, "it is one file of ZooKeeper's data", nameSource}
 	}
 	values, err := readProperties(name)
@@ -110,17 +110,17 @@ func readProperties(name string) (map[string]string, error) {
 }
 
 var (
-	comment      = regexp.MustCompile(`(?m)^[ \t\f]*[#!].*$`)
-	continuation = regexp.MustCompile(`(?m)((?:^|[^\\])(?:\\\\)*)\\\n[ \t\f]*`)
-	property     = regexp.MustCompile(`(?m)^[ \t\f]*([^\s=:]+)[ \t\f]*[=:]?(.*)$`)
-	escape       = regexp.MustCompile(`\\(u[0-9a-fA-F]{4}|.)`)
+	comment      = lazy.Regexp(`(?m)^[ \t\f]*[#!].*$`)
+	continuation = lazy.Regexp(`(?m)((?:^|[^\\])(?:\\\\)*)\\\n[ \t\f]*`)
+	property     = lazy.Regexp(`(?m)^[ \t\f]*([^\s=:]+)[ \t\f]*[=:]?(.*)$`)
+	escape       = lazy.Regexp(`\\(u[0-9a-fA-F]{4}|.)`)
 )
 
 // properties parses the format of java.util.Properties. Like ZooKeeper, it removes spaces around values.
 func properties(text string) map[string]string {
 	values := map[string]string{}
-	for _, m := range property.FindAllStringSubmatch(continuation.ReplaceAllString(comment.ReplaceAllString(text, ""), "$1"), -1) {
-		values[m[1]] = strings.TrimSpace(escape.ReplaceAllStringFunc(m[2], func(e string) string {
+	for _, m := range property().FindAllStringSubmatch(continuation().ReplaceAllString(comment().ReplaceAllString(text, ""), "$1"), -1) {
+		values[m[1]] = strings.TrimSpace(escape().ReplaceAllStringFunc(m[2], func(e string) string {
 			if s, err := strconv.Unquote(`"` + e + `"`); err == nil && strings.Contains("utnrf", e[1:2]) {
 				return s
 			}
@@ -170,7 +170,7 @@ type file struct {
 	size, modified int64
 }
 
-var fileName = regexp.MustCompile(`^(?:snapshot|log)\.([0-9a-f]{1,15}|[0-7][0-9a-f]{15})(?:\.gz|\.snappy)?$`)
+var fileName = lazy.Regexp(`^(?:snapshot|log)\.([0-9a-f]{1,15}|[0-7][0-9a-f]{15})(?:\.gz|\.snappy)?$`)
 
 // list returns the files of a kind ("snapshot" or "log") by zxid, and the paths of others whose names begin alike.
 func list(dir, kind string) (files []file, others []string, err error) {
@@ -179,7 +179,7 @@ func list(dir, kind string) (files []file, others []string, err error) {
 		return nil, nil, unreadable(dir, err)
 	}
 	for _, e := range entries {
-		path, m := filepath.Join(dir, e.Name()), fileName.FindStringSubmatch(e.Name())
+		path, m := filepath.Join(dir, e.Name()), fileName().FindStringSubmatch(e.Name())
 		if !strings.HasPrefix(e.Name(), kind+".") {
 			continue
 		}

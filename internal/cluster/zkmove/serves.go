@@ -6,8 +6,9 @@ import (
 	"errors"
 	"io"
 	"net"
-	"regexp"
 	"time"
+
+	"github.com/coord-kv/coord/internal/base/lazy"
 )
 
 // Service is what serves on a port for ZooKeeper's clients.
@@ -17,15 +18,15 @@ type Service struct {
 }
 
 var (
-	modeLine     = regexp.MustCompile(`(?m)^Mode: (leader|follower|observer|standalone)$`)
-	coordVersion = regexp.MustCompile(`(?m)^(Zookeeper version: |zookeeper\.version=).*-coord`)
+	modeLine     = lazy.Regexp(`(?m)^Mode: (leader|follower|observer|standalone)$`)
+	coordVersion = lazy.Regexp(`(?m)^(Zookeeper version: |zookeeper\.version=).*-coord`)
 )
 
 // Ask returns the service at an address. A server that has no quorum, or only takes reads, is an error. secure may be nil.
 func Ask(ctx context.Context, addr string, secure *tls.Config) (Service, error) {
 	text, err := sendWord(ctx, addr, secure, "srvr") // which every server allows
-	switch mode := modeLine.FindSubmatch(text); {
-	case mode != nil && coordVersion.Match(text):
+	switch mode := modeLine().FindSubmatch(text); {
+	case mode != nil && coordVersion().Match(text):
 		return Service{"coord", string(mode[1])}, nil
 	case mode != nil:
 		return Service{"zookeeper", string(mode[1])}, nil
@@ -38,7 +39,7 @@ func Ask(ctx context.Context, addr string, secure *tls.Config) (Service, error) 
 // isCoord reports whether a member of coord responds at an address, with or without a quorum.
 func isCoord(addr string) bool {
 	text, _ := sendWord(context.Background(), addr, nil, "envi") // what doesn't respond may be ZooKeeper
-	return coordVersion.Match(text)
+	return coordVersion().Match(text)
 }
 
 // sendWord returns the response to a four-letter word.

@@ -6,13 +6,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/cluster/backup"
 	"github.com/coord-kv/coord/op"
 )
@@ -79,7 +79,7 @@ func ReadVoter(config string) (*Voter, error) {
 }
 
 // addressEnd matches the end of the first address in a line such as host:2888:3888:participant|host2:2888:3888.
-var addressEnd = regexp.MustCompile(`:(\d+):(\d+)(?::[a-zA-Z]+)?\s*(?:\||$)`)
+var addressEnd = lazy.Regexp(`:(\d+):(\d+)(?::[a-zA-Z]+)?\s*(?:\||$)`)
 
 func (v *Voter) addServers(values map[string]string) error {
 	groups := false
@@ -95,7 +95,7 @@ func (v *Voter) addServers(values map[string]string) error {
 		}
 		v.highest = max(v.highest, id)
 		addresses, _, _ := strings.Cut(value, ";")
-		if m := addressEnd.FindStringSubmatch(addresses); m != nil {
+		if m := addressEnd().FindStringSubmatch(addresses); m != nil {
 			quorum, _ := strconv.Atoi(m[1])
 			election, _ := strconv.Atoi(m[2])
 			v.ports[id] = serverPorts{quorum, election}

@@ -5,10 +5,10 @@ import (
 	"encoding/base64"
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/op"
@@ -184,12 +184,12 @@ func Name(scheme, id string) string {
 }
 
 // longWord matches what may be most of a token.
-var longWord = regexp.MustCompile(`[\w-]{40,}`)
+var longWord = lazy.Regexp(`[\w-]{40,}`)
 
 // UserName returns a name that a caller has chosen, for messages. It shortens each word that may be a damaged token, or one of
 // another cluster. Long names of hosts and services have no capitals.
 func UserName(name string) string {
-	return longWord.ReplaceAllStringFunc(name, func(word string) string {
+	return longWord().ReplaceAllStringFunc(name, func(word string) string {
 		if word == strings.ToLower(word) || word == strings.ToUpper(word) {
 			return word
 		}
@@ -205,7 +205,7 @@ func entries(acl []op.ACL) string {
 	return strings.Join(all, " ")
 }
 
-var wordStart = regexp.MustCompile(`\B[A-Z][a-z]`)
+var wordStart = lazy.Regexp(`\B[A-Z][a-z]`)
 
 // fields returns the fields of a structure that aren't zero, such as "hard_count=5".
 func fields(x any) string { return fieldsExcept(x, reflect.Value.IsZero) }
@@ -214,7 +214,7 @@ func fieldsExcept(x any, skip func(reflect.Value) bool) string {
 	var all []string
 	for f, v := range reflect.Indirect(reflect.ValueOf(x)).Fields() {
 		if !skip(v) {
-			all = append(all, fmt.Sprintf("%s=%v", strings.ToLower(wordStart.ReplaceAllString(f.Name, "_$0")), v))
+			all = append(all, fmt.Sprintf("%s=%v", strings.ToLower(wordStart().ReplaceAllString(f.Name, "_$0")), v))
 		}
 	}
 	return strings.Join(all, " ")

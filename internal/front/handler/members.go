@@ -2,12 +2,12 @@ package handler
 
 import (
 	"net"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -37,7 +37,7 @@ func ShowMembers(st *op.Status) (*spec.Members, error) {
 }
 
 // memberName matches the names that coord serve accepts. No member could take a seat with another name.
-var memberName = regexp.MustCompile(`^[\w.-]{1,63}$`)
+var memberName = lazy.Regexp(`^[\w.-]{1,63}$`)
 
 // PutMember returns the operation for spec.PutMember.
 func PutMember(st *op.Status, in *spec.MemberChange) (op.Op, error) {
@@ -55,7 +55,7 @@ func PutMember(st *op.Status, in *spec.MemberChange) (op.Op, error) {
 		o.Action = op.PromoteMember
 	}
 	switch opensSeat := o.Action != op.KeepMember && o.Action != op.PromoteMember; {
-	case !memberName.MatchString(o.Name):
+	case !memberName().MatchString(o.Name):
 		return nil, op.Errorf(op.BadRequest, "%.80q isn't a valid member name: use up to 63 letters, digits and .-_", o.Name)
 	case o.Addr != "" && !opensSeat:
 		return nil, op.Errorf(op.BadRequest, "peer_addr is only for a new member; to move a member, restart it with its new address in --cluster")

@@ -1,8 +1,7 @@
 package undo
 
 import (
-	"regexp"
-
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/front/past"
 	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/internal/recipe/queue"
@@ -144,7 +143,7 @@ func (w *walk) remove(now *treefile.Node) error {
 }
 
 // sequential matches the path of a sequence node.
-var sequential = regexp.MustCompile(`\d{10}$`)
+var sequential = lazy.Regexp(`\d{10}$`)
 
 // leaveNode does the work of the lowest frame.
 func (w *walk) leaveNode() {
@@ -174,6 +173,6 @@ func (w *walk) leaveNode() {
 	if n := len(w.open); n > 0 && w.open[n-1].path == op.Parent(f.path) {
 		parent := &w.open[n-1]
 		parent.children--
-		parent.numbered = parent.numbered || sequential.MatchString(f.path)
+		parent.numbered = parent.numbered || sequential().MatchString(f.path)
 	}
 }

@@ -5,10 +5,10 @@ import (
 	"crypto/rand"
 	"crypto/subtle"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/front/audit"
 	"github.com/coord-kv/coord/internal/protocol/jute"
 	"github.com/coord-kv/coord/op"
@@ -55,15 +55,15 @@ func (c *conn) becomeSASL(q request, name string, token []byte, err error) {
 }
 
 var (
-	directive = regexp.MustCompile(`([\w-]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|([^",\s]*))`)
-	escape    = regexp.MustCompile(`\\(.)`)
+	directive = lazy.Regexp(`([\w-]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|([^",\s]*))`)
+	escape    = lazy.Regexp(`\\(.)`)
 )
 
 // verifyDigest checks the response to a challenge. It returns the user, and the proof that the server has the password too.
 func verifyDigest(response, nonce string, passwordOf func(string) (string, bool)) (name, proof string, err error) {
 	d := map[string]string{"qop": "auth"}
-	for _, m := range directive.FindAllStringSubmatch(response[:min(len(response), maxSASLResponse)], -1) {
-		d[strings.ToLower(m[1])] = escape.ReplaceAllString(m[2], "$1") + m[3]
+	for _, m := range directive().FindAllStringSubmatch(response[:min(len(response), maxSASLResponse)], -1) {
+		d[strings.ToLower(m[1])] = escape().ReplaceAllString(m[2], "$1") + m[3]
 	}
 	name = d["username"]
 	authzid, hasAuthzid := d["authzid"]

@@ -7,13 +7,13 @@ import (
 	"maps"
 	"net"
 	"os"
-	"regexp"
 	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -121,7 +121,7 @@ func (r *report) load() bool {
 	return r.status.Leader != 0
 }
 
-var notInVersion = regexp.MustCompile(`[^A-Za-z0-9.]+`)
+var notInVersion = lazy.Regexp(`[^A-Za-z0-9.]+`)
 
 // version returns a version of ZooKeeper that names coord's too.
 func (r *report) version() string {
@@ -133,7 +133,7 @@ func (r *report) version() string {
 			}
 		}
 	}
-	own := strings.Trim(notInVersion.ReplaceAllString("coord-"+r.Version, "-"), "-")
+	own := strings.Trim(notInVersion().ReplaceAllString("coord-"+r.Version, "-"), "-")
 	return "3.9.5-" + own + ", built on " + built.UTC().Format("2006-01-02 15:04 MST")
 }
 

@@ -7,9 +7,10 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/coord-kv/coord/internal/base/lazy"
 )
 
 // DefaultPort is where members listen for clients.
@@ -68,9 +69,9 @@ func Redacted(s string) string {
 var (
 	// ownPath matches paths that were copied from a request or a browser, also behind a proxy. With the prefix
 	// /coord/v1/nodes/a, a write to /b would go to the node /a/v1/nodes/b.
-	ownPath = regexp.MustCompile(`/(v1|ui)(/|$)`)
+	ownPath = lazy.Regexp(`/(v1|ui)(/|$)`)
 	// mistyped matches what is left of a second URL or a misplaced port, and dot segments, which a proxy may resolve.
-	mistyped = regexp.MustCompile(`//|[:,;]|/\.\.?(/|$)`)
+	mistyped = lazy.Regexp(`//|[:,;]|/\.\.?(/|$)`)
 )
 
 // CheckScheme is for a client with credentials and without TLS settings. It returns an error for an
@@ -114,9 +115,9 @@ func Parse(s string, secure bool) (Endpoint, error) {
 		return Endpoint{}, fmt.Errorf("endpoint %q has more than a scheme, a host, a port and a prefix", s)
 	case !schemed && strings.Trim(u.Path, "/") != "":
 		return Endpoint{}, fmt.Errorf("endpoint %q has a path, so it must begin with http:// or https://", s)
-	case mistyped.MatchString(strings.TrimRight(u.Path, "/")):
+	case mistyped().MatchString(strings.TrimRight(u.Path, "/")):
 		return Endpoint{}, fmt.Errorf("endpoint %q has a path that isn't a prefix such as /coord", s)
-	case ownPath.MatchString(u.Path):
+	case ownPath().MatchString(u.Path):
 		return Endpoint{}, fmt.Errorf("endpoint %q has a path of the API or the console; leave out /v1 or /ui and what follows", s)
 	}
 	e := Endpoint{Secure: u.Scheme == "https", Host: u.Hostname(), Port: cmp.Or(u.Port(), Default.Port)}

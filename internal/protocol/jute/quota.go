@@ -1,10 +1,10 @@
 package jute
 
 import (
-	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -23,12 +23,12 @@ func QuotaPath(node string) (path string, ok bool) {
 	return path, below && named && strings.HasPrefix(path, "/")
 }
 
-var quotaLimit = regexp.MustCompile(`(\w+)=(\d+)`) // -1 means no limit
+var quotaLimit = lazy.Regexp(`(\w+)=(\d+)`) // -1 means no limit
 
 // ParseQuota returns the quota in the data of such a node.
 func ParseQuota(data []byte) op.Quota {
 	limits := map[string]int64{}
-	for _, m := range quotaLimit.FindAllSubmatch(data, -1) {
+	for _, m := range quotaLimit().FindAllSubmatch(data, -1) {
 		n, _ := strconv.ParseInt(string(m[2]), 10, 64)
 		limits[string(m[1])] = max(n, 1) // in coord, 0 means no limit
 	}

@@ -3,10 +3,10 @@ package treefile
 import (
 	"bytes"
 	"encoding/json"
-	"regexp"
 	"slices"
 	"strconv"
 
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/protocol/locknode"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/protocol/recipenode"
@@ -54,7 +54,7 @@ func IsRecipe(node string, lookup Lookup) (_ bool, err error) {
 }
 
 // otherWord matches a name such as block-0000000007, which ends like that of a lock node.
-var otherWord = regexp.MustCompile(`[a-z]lock-\d+$`)
+var otherWord = lazy.Regexp(`[a-z]lock-\d+$`)
 
 // isTimer matches a minimum hold, the timer of a transfer, and a holder's node during a delay,
 // which the end of its session has written. The lock's history can't tell, because it may be gone.
@@ -63,7 +63,7 @@ func isTimer(n op.Node) bool {
 	if name == locknode.MinHold {
 		return n.Stat.Kind == op.TTL && (withFields("token")(n) || withFields("next")(n))
 	}
-	return n.Stat.Kind == op.TTL && n.Stat.Mzxid != n.Stat.Czxid && locknode.Blocks(name) && !otherWord.MatchString(name)
+	return n.Stat.Kind == op.TTL && n.Stat.Mzxid != n.Stat.Czxid && locknode.Blocks(name) && !otherWord().MatchString(name)
 }
 
 func anyNode(op.Node) bool   { return true }

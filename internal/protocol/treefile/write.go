@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/protocol/acltext"
 	"github.com/coord-kv/coord/op"
@@ -285,13 +285,13 @@ func fitsBlock(s string) bool {
 
 var (
 	// plain matches text that needs no quotes. It leaves out numbers and dates, which other tools would rewrite.
-	plain    = regexp.MustCompile(`^[\pL/_](?:[: ]?[\pL\pN/_.@+=,-])*$`)
+	plain    = lazy.Regexp(`^[\pL/_](?:[: ]?[\pL\pN/_.@+=,-])*$`)
 	keywords = []string{"null", "true", "false", "yes", "no", "on", "off", "y", "n"}
 )
 
 func yamlString(s string) string {
 	switch {
-	case len(s) <= longestKey && plain.MatchString(s) && !slices.Contains(keywords, strings.ToLower(s)):
+	case len(s) <= longestKey && plain().MatchString(s) && !slices.Contains(keywords, strings.ToLower(s)):
 		return s
 	case strings.ContainsAny(s, `"\`) && !strings.ContainsFunc(s, userfile.Invisible):
 		return "'" + strings.ReplaceAll(s, "'", "''") + "'"

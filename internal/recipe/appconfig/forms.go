@@ -2,10 +2,10 @@ package appconfig
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/op"
 )
@@ -46,14 +46,14 @@ func (v *Variable) LeftOut() bool {
 }
 
 // placeholder matches the start of ${NAME}, or of one with a default, and captures the name.
-var placeholder = regexp.MustCompile(`\$\{([\w.-]+)[:}]`)
+var placeholder = lazy.Regexp(`\$\{([\w.-]+)[:}]`)
 
 // OwnPlaceholder returns the name in a placeholder of the value that stands for the variable
 // itself, as ${PORT:80} does for the key port, or "". Such a value asks for the variable of the
 // program's own environment, so it must not replace that variable. Spring and Windows ignore the
 // case of a name, and Spring also looks for ${db.url} in DB_URL.
 func (v *Variable) OwnPlaceholder() string {
-	for _, m := range placeholder.FindAllStringSubmatch(v.Value, -1) {
+	for _, m := range placeholder().FindAllStringSubmatch(v.Value, -1) {
 		if strings.EqualFold(m[1], v.Name) || variableName(m[1]) == v.Name {
 			return m[1]
 		}
@@ -70,7 +70,7 @@ func Variables(values map[string]string) ([]Variable, error) {
 	var all []Variable
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		name := variableName(key)
-		if _, paired := values[name]; paired && shellName.MatchString(key) {
+		if _, paired := values[name]; paired && shellName().MatchString(key) {
 			name = key
 		}
 		if other, taken := keys[name]; taken {
@@ -86,12 +86,12 @@ func Variables(values map[string]string) ([]Variable, error) {
 }
 
 var (
-	shellName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
-	envName   = regexp.MustCompile(`^[A-Za-z0-9_.-]+$`)
+	shellName = lazy.Regexp(`^[A-Za-z_][A-Za-z0-9_]*$`)
+	envName   = lazy.Regexp(`^[A-Za-z0-9_.-]+$`)
 )
 
 // IsRenamed reports whether the key is a name that a .env file can have, and differs from Name.
-func (v *Variable) IsRenamed() bool { return v.Key != v.Name && envName.MatchString(v.Key) }
+func (v *Variable) IsRenamed() bool { return v.Key != v.Name && envName().MatchString(v.Key) }
 
 func variableName(key string) string {
 	name := strings.Map(func(r rune) rune {

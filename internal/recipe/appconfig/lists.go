@@ -2,15 +2,16 @@ package appconfig
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
+
+	"github.com/coord-kv/coord/internal/base/lazy"
 )
 
 // A list is stored as its file has it: as one value, or with a key for each item, such as hosts[0]
 // and servers[1].port. This file has the rules for the second form.
 
-var index = regexp.MustCompile(`\[(0|[1-9][0-9]{0,8})\]`)
+var index = lazy.Regexp(`\[(0|[1-9][0-9]{0,8})\]`)
 
 // IsPlaceholder reports whether a value is what a file's null, empty mapping or empty list is
 // stored as. Keys below such a value have precedence over it, because they were added to it.
@@ -19,7 +20,7 @@ func IsPlaceholder(value string) bool { return value == "" || value == "{}" || v
 // CutIndex splits a key around its first index: servers[1].port is servers, 1 and .port.
 // Without one, it returns the key and -1.
 func CutIndex(key string) (list string, i int, rest string) {
-	for _, at := range index.FindAllStringIndex(key, -1) {
+	for _, at := range index().FindAllStringIndex(key, -1) {
 		if rest := key[at[1]:]; rest == "" || rest[0] == '.' || rest[0] == '[' {
 			i, _ := strconv.Atoi(key[at[0]+1 : at[1]-1]) // at most nine digits
 			return key[:at[0]], i, rest
@@ -65,7 +66,7 @@ func StaleItems(earlier, later map[string]string) (stale []string) {
 
 	for key := range earlier {
 		_, stays := later[key]
-		isItem := slices.ContainsFunc(index.FindAllStringIndex(key, -1), func(at []int) bool { return isReplaced(key[:at[0]]) })
+		isItem := slices.ContainsFunc(index().FindAllStringIndex(key, -1), func(at []int) bool { return isReplaced(key[:at[0]]) })
 		if !stays && (isList[key] || isItem) {
 			stale = append(stale, key)
 		}
@@ -78,7 +79,7 @@ func StaleItems(earlier, later map[string]string) (stale []string) {
 func lists(values map[string]string) map[string]bool {
 	items, counts := map[string]bool{}, map[string]int{}
 	for key := range values {
-		for _, at := range index.FindAllStringIndex(key, -1) {
+		for _, at := range index().FindAllStringIndex(key, -1) {
 			if !items[key[:at[1]]] {
 				items[key[:at[1]]] = true
 				counts[key[:at[0]]]++

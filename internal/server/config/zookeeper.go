@@ -3,11 +3,11 @@ package config
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/coord-kv/coord/internal/base/kerberos"
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/front/zk"
 	"github.com/coord-kv/coord/op"
 )
@@ -51,13 +51,13 @@ func (c *Config) zooKeeperOptions() []Option {
 // principal selects principals of a keytab.
 type principal struct{ p *string }
 
-var principalForm = regexp.MustCompile(`^[^/@\s]+(/[^/@\s]+)?(@[^/@\s]+)?$`)
+var principalForm = lazy.Regexp(`^[^/@\s]+(/[^/@\s]+)?(@[^/@\s]+)?$`)
 
 func (v principal) String() string { return *v.p }
 func (v principal) Type() string   { return "principal" }
 func (v principal) bounds() string { return "SERVICE[/HOST][@REALM]" }
 func (v principal) Set(s string) error {
-	if printable(s) != nil || !principalForm.MatchString(s) {
+	if printable(s) != nil || !principalForm().MatchString(s) {
 		return errors.New("must be " + v.bounds() + ", such as zookeeper")
 	}
 	*v.p = s

@@ -2,8 +2,9 @@ package core
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
+
+	"github.com/coord-kv/coord/internal/base/lazy"
 )
 
 // raftLogger passes the log messages of Raft on to Config.Log, with names of members instead of ids. Raft logs a fatal
@@ -11,10 +12,10 @@ import (
 type raftLogger struct{ c *Core }
 
 // printedID matches an id in a message of Raft. Ids are random, so they have more digits than terms and indexes.
-var printedID = regexp.MustCompile(`\b[0-9a-f]{9,16}\b`)
+var printedID = lazy.Regexp(`\b[0-9a-f]{9,16}\b`)
 
 func (l raftLogger) tell(level LogLevel, line string) {
-	l.c.cfg.Log(level, "raft: "+printedID.ReplaceAllStringFunc(line, func(text string) string {
+	l.c.cfg.Log(level, "raft: "+printedID().ReplaceAllStringFunc(line, func(text string) string {
 		id, err := strconv.ParseUint(text, 16, 64)
 		if err != nil || !l.c.isMember(id) {
 			return text

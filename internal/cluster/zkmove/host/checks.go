@@ -6,9 +6,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/internal/cluster/zkmove"
@@ -115,10 +115,10 @@ func (h *Host) checkZooKeeperStops() error {
 }
 
 var (
-	remark     = regexp.MustCompile(`(?m)^\s*(#|//).*$`)
-	jaasFlag   = regexp.MustCompile(`java\.security\.auth\.login\.config=+(/[^\s"']*)`)
-	jaasServer = regexp.MustCompile(`(?ms)^\s*Server.*?};`)
-	jaasKeytab = regexp.MustCompile(`keyTab\s*=\s*"(/[^"]*)"`)
+	remark     = lazy.Regexp(`(?m)^\s*(#|//).*$`)
+	jaasFlag   = lazy.Regexp(`java\.security\.auth\.login\.config=+(/[^\s"']*)`)
+	jaasServer = lazy.Regexp(`(?ms)^\s*Server.*?};`)
+	jaasKeytab = lazy.Regexp(`keyTab\s*=\s*"(/[^"]*)"`)
 )
 
 // checkLogins returns an error if ZooKeeper couldn't read its JAAS file or its keytab, which coord's user may have got.
@@ -139,13 +139,13 @@ func (h *Host) checkLogins() error {
 
 // loginFiles returns the JAAS files that flags of Java name, and the keytabs of their servers. It leaves out paths with variables.
 func loginFiles(settings string) (names []string) {
-	for _, flag := range jaasFlag.FindAllStringSubmatch(remark.ReplaceAllString(settings, ""), -1) {
+	for _, flag := range jaasFlag().FindAllStringSubmatch(remark().ReplaceAllString(settings, ""), -1) {
 		if strings.ContainsAny(flag[1], "$%") {
 			continue
 		}
 		names = append(names, flag[1])
 		raw, _ := os.ReadFile(flag[1]) // the caller finds that the user can't read it either
-		for _, keytab := range jaasKeytab.FindAllStringSubmatch(jaasServer.FindString(remark.ReplaceAllString(string(raw), "")), -1) {
+		for _, keytab := range jaasKeytab().FindAllStringSubmatch(jaasServer().FindString(remark().ReplaceAllString(string(raw), "")), -1) {
 			if !strings.Contains(keytab[1], "$") {
 				names = append(names, keytab[1])
 			}

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"iter"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/op"
@@ -35,12 +35,12 @@ type param struct {
 }
 
 // boundWithSemicolon matches a consistency level in the form of the header, whose semicolon is no separator in a query.
-var boundWithSemicolon = regexp.MustCompile(`\bconsistency=bounded;(?:\+|%20)*max=`)
+var boundWithSemicolon = lazy.Regexp(`\bconsistency=bounded;(?:\+|%20)*max=`)
 
 // Parse reads the query as it was sent.
 func (q *Query) Parse(raw string) (err error) {
 	if strings.Contains(raw, ";") {
-		raw = boundWithSemicolon.ReplaceAllString(raw, "consistency=bounded&max=")
+		raw = boundWithSemicolon().ReplaceAllString(raw, "consistency=bounded&max=")
 	}
 	if q.params, err = parseParams(raw, q.few[:0]); err != nil {
 		return problem.WithHint(0, op.BadRequest, "Percent-encode what is not a letter or a digit; a semicolon is %3B.",

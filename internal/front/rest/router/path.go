@@ -2,12 +2,12 @@ package router
 
 import (
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/front/rest/problem"
 	"github.com/coord-kv/coord/op"
 )
@@ -86,7 +86,7 @@ func OriginalPath(arrived string, header []string) (string, error) {
 	return sent, nil
 }
 
-var slashes = regexp.MustCompile(`//+`)
+var slashes = lazy.Regexp(`//+`)
 
 // mayArriveAs reports whether a proxy can turn the path sent into the one that has arrived, without losing a character of a name.
 // A proxy may encode a name in another way, decode %2F, turn backslashes into slashes, and merge slashes. None does the reverse.
@@ -101,7 +101,7 @@ func mayArriveAs(sent, arrived string) bool {
 	}
 	decoded := strings.Join(want, "/")
 	for _, path := range []string{decoded, strings.ReplaceAll(decoded, `\`, "/")} {
-		merged := slashes.ReplaceAllString(path, "/")
+		merged := slashes().ReplaceAllString(path, "/")
 		if slices.Equal(got, strings.Split(path, "/")) || slices.Equal(got, strings.Split(merged, "/")) {
 			return true
 		}
