@@ -104,7 +104,7 @@ func serveMember(t *testing.T, history watch.Limits, changes ...func(*member.Con
 }
 
 func allCommands() *cobra.Command {
-	root, _ := newRoot(command.Stdio{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard})
+	root, _ := newRoot(command.Stdio{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard}, nil)
 	return root
 }
 

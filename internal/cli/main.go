@@ -29,8 +29,8 @@ func Run(ctx context.Context, args []string, io command.Stdio) int {
 }
 
 func dispatch(ctx context.Context, args []string, io command.Stdio) (_ *cobra.Command, code int) {
-	root, g := newRoot(io)
 	words := command.SeparateExec(args)
+	root, g := newRoot(io, words)
 	root.SetArgs(words)
 	typed := readLine(root, words)
 	ctx = command.WithTyped(ctx, args)

@@ -60,9 +60,12 @@ func suggestNoun(c *cobra.Command, e *command.Error) {
 	if !ok || c.Parent() != c.Root() {
 		return
 	}
-	noun := subcommand(c.Root(), name)
 	verb, line := command.Typed(c).AsSubcommand(c, name)
-	if line != "" && subcommand(noun, verb) != nil {
+	if line == "" {
+		return
+	}
+
+	if noun := subcommand(wholeTree(), name); subcommand(noun, verb) != nil {
 		e.Err = fmt.Errorf("%s has no command %q, but %s has", c.CommandPath(), verb, noun.CommandPath())
 		e.Why = fmt.Sprintf("to run a program, put -- between the name and the program: %s %s -- CMD", c.CommandPath(), verb)
 		e.Next, e.Again = line, true

@@ -8,9 +8,15 @@ import (
 	"github.com/coord-kv/coord/internal/cli/command"
 )
 
-// newRoot returns the tree of commands, and their global flags.
-func newRoot(io command.Stdio) (*cobra.Command, *command.Globals) {
-	g := command.NewGlobals(io)
+// wholeTree returns the tree of all commands, for looking them up.
+func wholeTree() *cobra.Command {
+	root, _ := newRoot(command.Stdio{}, nil)
+	return root
+}
+
+// newRoot returns a tree of commands that can run the line with these words, and its global flags.
+func newRoot(io command.Stdio, words []string) (*cobra.Command, *command.Globals) {
+	g := command.NewGlobals(io, wholeTree)
 	root := &cobra.Command{
 		Use:   "coord",
 		Short: "A coordination service: a replicated tree with sessions, watches and locks",
@@ -27,7 +33,7 @@ func newRoot(io command.Stdio) (*cobra.Command, *command.Globals) {
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.SetFlagErrorFunc(command.FlagError)
 	root.SetUsageFunc(writeUsage)
-	addCommands(root, io, g)
+	addCommands(root, io, g, words)
 	strictHelp(root)
 	return root, g
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/coord-kv/coord/internal/cli/command"
 )
 
-func newTLS(io command.Stdio) *cobra.Command {
+func newTLS(g *command.Globals) *cobra.Command {
 	c := command.Parent(&cobra.Command{Use: "tls", Short: "Create and renew TLS certificates"})
-	c.AddCommand(tlsInit(io))
+	c.AddCommand(tlsInit(g.IO))
 	return c
 }
 

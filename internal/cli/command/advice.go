@@ -2,12 +2,12 @@ package command
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 	"github.com/coord-kv/coord/internal/protocol/outer"
 )
@@ -64,11 +64,16 @@ func (g *Globals) Advise(command string, names ...string) string {
 }
 
 // quoted matches the parts of a line that Pasteable has quoted.
-var quoted = regexp.MustCompile(`'[^']*'|\\.`)
+var quoted = lazy.Regexp(`'[^']*'|\\.`)
 
 // AdviseLine adds this cluster and caller to a line that is one command, with quoted words.
 func (g *Globals) AdviseLine(line string) string {
-	words := strings.Fields(quoted.ReplaceAllString(line, "_"))
+	flags := g.serviceFlags(true)
+	if len(flags) == 0 { // first, because advised makes all commands
+		return line
+	}
+
+	words := strings.Fields(quoted().ReplaceAllString(line, "_"))
 	target := g.advised(words)
 	if target == nil {
 		return line
@@ -78,12 +83,11 @@ func (g *Globals) AdviseLine(line string) string {
 	if end := slices.Index(words, "--"); end >= 0 {
 		own = words[:end]
 	}
-	flags := g.serviceFlags(true)
 	if i := slices.Index(own, "--endpoints"); i >= 0 && i+1 < len(own) { // the advice is for another member
 		if strings.HasPrefix(own[i+1], "unix:") || strings.Contains(line, " --endpoints 'unix:") {
 			return line // and for its machine, which has neither this user's context nor files
 		}
-		if len(flags) > 0 && flags[0] == "--endpoints" {
+		if flags[0] == "--endpoints" {
 			flags = flags[2:]
 		}
 	}
@@ -96,7 +100,7 @@ func (g *Globals) AdviseLine(line string) string {
 
 // mention matches "coord" and the words that may follow it as the name of a command. It leaves out
 // what begins a text in double quotes, which is usually a name.
-var mention = regexp.MustCompile("(?m)(?:^|[ (`])(coord(?: [a-z-]+)+)")
+var mention = lazy.Regexp("(?m)(?:^|[ (`])(coord(?: [a-z-]+)+)")
 
 // AdviseIn adds this cluster and caller to the commands that a sentence mentions. Members write
 // such sentences too. The flags follow the name of a command, because its end isn't known.
@@ -107,7 +111,7 @@ func (g *Globals) AdviseIn(text string) string {
 	}
 
 	var done string
-	for at := mention.FindStringSubmatchIndex(text); at != nil; at = mention.FindStringSubmatchIndex(text) {
+	for at := mention().FindStringSubmatchIndex(text); at != nil; at = mention().FindStringSubmatchIndex(text) {
 		end, added := at[2]+len("coord"), ""
 		if c := g.advised(strings.Fields(text[at[2]:at[3]])); c != nil {
 			added = shellWords(flags)
@@ -126,8 +130,8 @@ func (g *Globals) advised(words []string) (c *cobra.Command) {
 		return nil
 	}
 
-	for n := 2; n <= len(words) && g.commands[strings.Join(words[:n], " ")] != nil; n++ {
-		c = g.commands[strings.Join(words[:n], " ")]
+	for n := 2; n <= len(words) && g.commands()[strings.Join(words[:n], " ")] != nil; n++ {
+		c = g.commands()[strings.Join(words[:n], " ")]
 	}
 	if c == nil || c.Flags().Lookup("endpoints") == nil || !IsGlobal(c.Flags().Lookup("endpoints")) {
 		return nil
@@ -180,7 +184,7 @@ func (a *Invocation) Again(flag string, value ...string) string {
 func (g *Globals) AdviseCorrection(c *cobra.Command, e *Error) {
 	switch {
 	case e.corrected == nil:
-	case g.commands != nil || g.readSettings(c) == nil:
+	case g.isRead || g.readSettings(c) == nil:
 		e.Next = cmp.Or(g.retype(c, e.corrected), e.Next)
 	default: // the corrected command will report that error
 		e.Next = cmp.Or(e.corrected.command(), e.Next)

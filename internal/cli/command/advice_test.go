@@ -15,8 +15,8 @@ import (
 // prepared returns the flags of a command line, in a small tree of commands.
 func prepared(t *testing.T, line ...string) *Globals {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	g := NewGlobals(Stdio{})
 	root, add := &cobra.Command{Use: "coord", TraverseChildren: true}, &cobra.Command{Use: "add"}
+	g := NewGlobals(Stdio{}, func() *cobra.Command { return root })
 	add.Flags().String("token-file", "", "")
 	rm := &cobra.Command{Use: "rm", RunE: func(c *cobra.Command, _ []string) error { return g.Prepare(c) }}
 	root.AddCommand(g.WithFlags(rm), g.WithFlags(add), &cobra.Command{Use: "dev"})

@@ -42,7 +42,7 @@ func (s *screen) Write(b []byte) (int, error) {
 func TestProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &screen{}
-		g := NewGlobals(Stdio{Out: s, Err: s})
+		g := NewGlobals(Stdio{Out: s, Err: s}, nil)
 		after := func(d time.Duration, want string) {
 			t.Helper()
 			time.Sleep(d)

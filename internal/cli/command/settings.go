@@ -95,8 +95,7 @@ func (g *Globals) readSettings(c *cobra.Command) error {
 		}
 	}
 
-	g.commands, g.givenEndpoints = map[string]*cobra.Command{}, shownEndpoints(g.Endpoints)
-	indexCommands(g.commands, c.Root())
+	g.isRead, g.givenEndpoints = true, shownEndpoints(g.Endpoints)
 	return nil
 }
 

@@ -6,6 +6,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// Makers has the function that makes each command of the root, by the name of that command.
+type Makers map[string]func(*Globals) *cobra.Command
+
 // Exclusive allows only one of the flags.
 func Exclusive(c *cobra.Command, names ...string) {
 	before := c.PreRunE

@@ -2,16 +2,14 @@
 // leases, ACLs and quotas.
 package nodecmd
 
-import (
-	"github.com/spf13/cobra"
-
-	"github.com/coord-kv/coord/internal/cli/command"
-)
+import "github.com/coord-kv/coord/internal/cli/command"
 
 // Commands returns the commands of this package, for the root.
-func Commands(g *command.Globals) []*cobra.Command {
-	return []*cobra.Command{
-		newGet(g), newSet(g), newCreate(g), newRm(g), newLs(g), newTree(g), newStat(g), newWatch(g), newTxn(g),
-		newSession(g), newLease(g), newQuotas(g), newACLs(g), newExport(g), newImport(g), newHistory(g), newUndo(g),
+func Commands() command.Makers {
+	return command.Makers{
+		"get": newGet, "set": newSet, "create": newCreate, "rm": newRm, "ls": newLs, "tree": newTree,
+		"stat": newStat, "watch": newWatch, "txn": newTxn, "sessions": newSession, "leases": newLease,
+		"quotas": newQuotas, "acls": newACLs, "export": newExport, "import": newImport,
+		"history": newHistory, "undo": newUndo,
 	}
 }
