@@ -79,6 +79,7 @@ var experiments = []struct {
 	{queueID, (*bench).queueWorkers},
 	{applicationID, (*bench).application},
 	{stormID, (*bench).storm},
+	{commandID, (*bench).commands},
 	{librariesID, (*bench).libraries},
 	{libraryRatesID, (*bench).libraryRates},
 	{kazooID, (*bench).besideKazoo},
@@ -91,6 +92,7 @@ func main() {
 	for name, system := range map[string]string{"coord": "coord", "old": "coord-old", "etcd": "etcd"} {
 		flag.Func(name, "`binary` of the system "+system, func(path string) error { b.binaries[system] = path; return nil })
 	}
+	flag.Func("etcdctl", "`binary` of etcd's command", func(path string) error { b.binaries["etcdctl"] = path; return nil })
 	flag.StringVar(&b.systems, "systems", "", "which systems, of "+knownSystems+" (default: all but the last two)")
 	flag.StringVar(&b.only, "only", "", "what to measure: parts of names (read; $ is the end), with commas between them (default: all but "+hugeID+" and "+journalID+")")
 	flag.StringVar(&b.oldClients, "old-clients", "", "`directory` clients of another checkout, for comparing the "+libraryRatesID+" (default: none)")
