@@ -200,7 +200,10 @@ func readProcess(pid int) process {
 		pid: pid, parent: int(number(4)), group: int(number(5)), session: int(number(6)), name: text[begin+1 : end],
 		started: time.Duration(number(22)) * clockTick, status: syscall.WaitStatus(number(52)),
 	}
-	p.runs = number(20) > 1 || (fields[0] != "Z" && fields[0] != "X")       // the state is the main thread's
-	p.isSupervisor = p.name == "exe" && arguments(pid)[0] == supervisorName // see self
+	p.runs = number(20) > 1 || (fields[0] != "Z" && fields[0] != "X") // the state is the main thread's
+
+	// For the name, see self. A process that ends loses its arguments before its children, and its
+	// daemons would look like work meanwhile.
+	p.isSupervisor = p.name == "exe" && slices.Contains([]string{supervisorName, ""}, arguments(pid)[0])
 	return p
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/coord-kv/coord/internal/cli/child"
 	"github.com/coord-kv/coord/test/testenv"
@@ -72,5 +73,34 @@ func TestOtherProcessesAreNotRead(t *testing.T) {
 		if fewest >= 2*others {
 			t.Errorf("%s: at least %d reads beside %d other processes, want fewer", test.name, fewest, others)
 		}
+	}
+}
+
+// Each interrupt makes the outer supervisor survey, so that some surveys see the end of the inner
+// one, which is the daemon's parent until then.
+func TestDaemonOfEndingSupervisor(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	testenv.NeedPrograms(t, "setsid")
+	const script = `trap 'exit 3' INT; setsid -f ` + sleeper + `; while :; do sleep 1000 & wait; done`
+
+	for i := range 4 {
+		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			t.Parallel()
+			c := child.Command{Grace: patient, Env: []string{"CHILD_OF_TEST=" + script, "TEST=" + os.Args[0]}}
+			p := run(t, c, `exec "$TEST"`)
+			daemon := p.pid()
+			testenv.AwaitSurveys(t, daemon)
+
+			for ticks, ended := time.Tick(time.Millisecond), false; !ended; {
+				p.Signal(syscall.SIGINT)
+				select {
+				case <-p.Done():
+					ended = true
+				case <-ticks:
+				}
+			}
+			checkAlive(t, "the daemon", daemon, true)
+		})
 	}
 }
