@@ -15,10 +15,13 @@ const beginMark, endMark = "<!-- written by: go run -C bench . -write -->", "<!-
 func (r *report) files(root string) (map[string][]byte, error) {
 	all := map[string][]byte{filepath.Join(root, "docs/images/performance.svg"): r.plot()}
 	for name, blocks := range map[string][]func(io.Writer){
-		"docs/sizing.md":      {r.writeNodeMemory},
-		"README.md":           {r.writer(headline)},
-		"docs/performance.md": {r.writeSoftware, r.writer(rateTable), r.writer(pauseTable), r.writer(sizeTable), r.writeLarge, r.writeMove, r.writeCPU},
-		"bench/README.md":     {r.writeOthers, r.writeSecurity, r.writeLibraries, r.writePort, r.writeLimits, r.writer(collectorTable), r.writeNeighbours},
+		"docs/sizing.md": {r.writeNodeMemory},
+		"README.md":      {r.writer(headline)},
+		"docs/performance.md": {
+			r.writeSoftware, r.writer(rateTable), r.writer(commandTable), r.writer(pauseTable), r.writer(sizeTable),
+			r.writeLarge, r.writeMove, r.writeCPU,
+		},
+		"bench/README.md": {r.writeOthers, r.writeSecurity, r.writeLibraries, r.writePort, r.writeLimits, r.writer(collectorTable), r.writeNeighbours},
 	} {
 		file := filepath.Join(root, name)
 		page, err := os.ReadFile(file)

@@ -32,7 +32,7 @@ func (x *sizedCoord) start(l *large, i int) error {
 	own := l.ports[i]
 	return l.runAs(i, l.dirs[i], x.command(l, "serve", "--name", memberName(i), "--data-dir", filepath.Join(l.dirs[i], "data"),
 		"--zk-listen", loopback(own.client), "--listen", loopback(own.second), "--peer-listen", loopback(own.peer),
-		"--cluster", memberList(members, ""), "--log-level", "warn"))
+		"--cluster", memberList(members, ""), "--log-level", "warn", "--journal-size", "0")) // as in member
 }
 
 func (x *sizedCoord) restartSmall(l *large, works func() error) error {

@@ -73,6 +73,11 @@ var (
 		{"creates of a single client", "create 1x1"},
 		{"grants of one lock with 32 contenders", "one lock, 32 contenders"},
 	}}
+	commandTable = selection{"from start to end", []string{"coord", "etcd"}, []namedRow{
+		{"`get`", commandID + ": get"},
+		{"`lock NAME -- true`", commandID + ": lock -- true"},
+		{"one job of `queues pop --keep`", commandID + ": a job of queues pop --keep"},
+	}}
 	pauseTable = selection{"pause of writes", withPeers, []namedRow{
 		{"the leader's machine freezes, with 80 ms between members", "leader frozen, 80 ms between members: median gap"},
 		{"the leader is stopped with SIGTERM", "leader stopped: median gap"},
@@ -80,6 +85,7 @@ var (
 	sizeTable = selection{"", withPeers, []namedRow{
 		{"memory of an idle session", "idle session: memory"},
 		{"memory of a member with 1,000 nodes, at 2,000 writes a second", "1,000 nodes: peak memory at 2,000 sets a second"},
+		{"its peak under all the pipelined writes that it can take, with the journal", "1,000 nodes: peak memory under pipelined sets"},
 		{"an event reaches 1,000 connections", "event to 1000 connections"},
 		{"a million nodes: memory at rest", million + "memory at rest"},
 		{"a million nodes: restart after kill -9, at rest", million + restarted},
@@ -108,7 +114,7 @@ var (
 
 // shownElsewhere reports whether a table other than that of the remaining figures has a row.
 func shownElsewhere(what string) bool {
-	all := slices.Concat(headline.rows, rateTable.rows, pauseTable.rows, sizeTable.rows, collectorTable.rows)
+	all := slices.Concat(headline.rows, rateTable.rows, commandTable.rows, pauseTable.rows, sizeTable.rows, collectorTable.rows)
 	all = append(all, namedRow{what: idleSessionCPU})
 	for _, m := range moves {
 		for _, figure := range moveCells(m.nodes, m.standby) {
