@@ -30,6 +30,13 @@ func (c tappedConn) Write(p []byte) (int, error) {
 // It calls before ahead of each write.
 func (d *drill) cleanUp(line string, before func()) int {
 	d.Helper()
+	_, keys := d.tapWrites(line, before)
+	return keys
+}
+
+// tapWrites is cleanUp, but also returns the output.
+func (d *drill) tapWrites(line string, before func()) (result, int) {
+	d.Helper()
 	var keys atomic.Int32
 	tap := func(p []byte) {
 		keys.Add(int32(bytes.Count(p, []byte("Idempotency-Key:"))))
@@ -43,10 +50,11 @@ func (d *drill) cleanUp(line string, before func()) int {
 	})
 
 	ctx := command.WithClientOptions(d.Context(), dialer)
-	if r := execute(ctx, "", strings.Fields(line)...); r.code != 0 {
+	r := execute(ctx, "", strings.Fields(line)...)
+	if r.code != 0 {
 		d.Fatalf("coord %s exits with %d, want 0: %s", line, r.code, r.err)
 	}
-	return int(keys.Load())
+	return r, int(keys.Load())
 }
 
 // createEach creates n nodes, and their parents. format has a verb for the number.

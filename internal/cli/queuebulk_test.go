@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/coord-kv/coord/op"
@@ -36,7 +37,8 @@ func (d *drill) children(dir string) (all []op.Node) {
 	}
 }
 
-// expectItems checks that the queue jobs has its first items, with their data, and that many failed ones.
+// expectItems checks that the queue jobs has its first items, with their data, and that many failed
+// ones.
 func (d *drill) expectItems(items, failed int, data func(i int) []byte) {
 	d.Helper()
 	got := d.children("items")
@@ -87,6 +89,7 @@ func TestRetryAllStopsAtFullQueue(t *testing.T) {
 		if r.code == 0 || r.out != want.String() {
 			d.Errorf("exit code %d with\n%s\nwant a failure, and a line for each of 150 items", r.code, r.out)
 		}
+		d.shows(r, "put back 150 of the 200 failed items")
 		d.shows(r, "full: its limit is 150 items")
 		d.expectItems(150, 50, numbered)
 	})
@@ -113,5 +116,20 @@ func TestRetryAllBesideOthers(t *testing.T) {
 			}
 			return numbered(i)
 		})
+	})
+}
+
+// TestRetryAllCountsOnlyItsOwn: another client drops most items after the command has listed them.
+func TestRetryAllCountsOnlyItsOwn(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		d.setAside(10, numbered)
+		drop := sync.OnceFunc(func() {
+			for i := 3; i < 10; i++ {
+				d.do(&op.Delete{Path: "/queues/jobs/failed/" + failedID(i), If: op.Always, Recursive: true})
+			}
+		})
+		r, _ := d.tapWrites("queues retry jobs --all", drop)
+		d.shows(r, "put back 3 of the 10 failed items")
+		d.expectItems(3, 0, numbered)
 	})
 }

@@ -77,7 +77,8 @@ func cancelItems(g *command.Globals) *cobra.Command {
 		Example: "  coord queues cancel jobs 99-0000000017",
 		Args:    aQueueAndItems,
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
-			return settleEach(ctx, a, args[0], args[1:], false, "cancel", spec.CancelItem, "queues show")
+			_, err := settleEach(ctx, a, args[0], args[1:], false, "cancel", spec.CancelItem, "queues show")
+			return err
 		}),
 	})
 }
@@ -159,10 +160,11 @@ func notFailed(err error, in *spec.Aside) error {
 	return withNextStep(failure, command.Proposal("queues show", in.Name), op.NoNode, op.NotHolder)
 }
 
-// settleEach settles items in their order, until one fails. lister is the command that shows them.
+// settleEach settles items in their order, until one fails, and returns how many it has settled.
+// lister is the command that shows them.
 //
 // With all, ids are all failed items, which can be more than the caller has idempotency keys. They
-// need none: an item that is gone counts as done, so a request can be repeated. At worst, an item
+// need none: an item that is gone is skipped, so a request can be repeated. At worst, an item
 // that has failed again in between gets one more retry.
 //
 // They also share transactions, which double in size while they succeed. After any failure, the
@@ -171,7 +173,7 @@ func notFailed(err error, in *spec.Aside) error {
 func settleEach(
 	ctx context.Context, a *command.Invocation, name string, ids []string, all bool,
 	what string, r spec.Route[spec.FailedName, spec.FailedSettled], lister string,
-) error {
+) (settled int, _ error) {
 	if all {
 		r = repeatable(r)
 	}
@@ -180,12 +182,13 @@ func settleEach(
 		a.Progress("%d of %d items done", i, len(ids))
 		if batch > 1 {
 			done := settleTogether(ctx, a, name, ids[i-1], ids[i:min(i+batch, len(ids))], r.ID == spec.ReturnFailedItem.ID)
+			settled += len(done)
 			for _, x := range done {
 				if a.Output != "json" {
 					break
 				}
 				if err := a.Out.Encode(x); err != nil {
-					return err
+					return settled, err
 				}
 			}
 			i, batch = i+len(done), min(2*len(done), batchItems)
@@ -202,10 +205,11 @@ func settleEach(
 		if err != nil {
 			failure := withNextStep(command.Failed(err, "%s item %s of queue %q", what, id, name), command.Proposal(lister, name), op.NoNode, op.PreconditionFailed)
 			if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.PreconditionFailed && e.Path != "" { // a consumer has the item
-				return withNextStep(failure, adviseOnTaken(ctx, a, name, id), e.Code)
+				return settled, withNextStep(failure, adviseOnTaken(ctx, a, name, id), e.Code)
 			}
-			return failure
+			return settled, failure
 		}
+		settled++
 		if a.Output == "json" {
 			a.Out.JSON(answer.Body)
 		}
@@ -213,7 +217,7 @@ func settleEach(
 			batch = 2
 		}
 	}
-	return nil
+	return settled, nil
 }
 
 // Limits of one transaction of settleTogether, so that other requests needn't wait long.
@@ -294,9 +298,16 @@ func settleFailed(
 				break
 			}
 		}
-		err := settleEach(ctx, a, args[0], ids, all, what, r, "queues failed")
-		if err == nil && all && (len(ids) > 0 || command.IsTerminal(a.IO.Err)) { // an idle cron job sends no mail
-			a.Note("%s %s of queue %q", done, phrase.Plural(len(ids), "failed item"), args[0])
+		n, err := settleEach(ctx, a, args[0], ids, all, what, r, "queues failed")
+		items := phrase.Plural(len(ids), "failed item")
+		switch {
+		case !all || (err != nil && n == 0):
+		case err != nil:
+			a.Note("%s %d of the %s of queue %q", done, n, items, args[0])
+		case n < len(ids):
+			a.Note("%s %d of the %s of queue %q; the others had already been retried or dropped", done, n, items, args[0])
+		case n > 0 || command.IsTerminal(a.IO.Err): // an idle cron job sends no mail
+			a.Note("%s %s of queue %q", done, items, args[0])
 		}
 		return err
 	})
