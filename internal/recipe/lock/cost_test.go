@@ -153,6 +153,7 @@ func TestManyHolders(t *testing.T) {
 				}
 				return err
 			})
+			acquired := op.Time(w.machine.Zxid()) // the world's wall clock is its zxid
 			each("renewing", func(i int) error {
 				_, err := AllHeld(ctx, conns[i], "x", grants[i].Token)
 				return err
@@ -167,6 +168,15 @@ func TestManyHolders(t *testing.T) {
 
 			if res := w.machine.View().Read(&op.Exists{Path: historyOf("/locks/x")}, nil); res.Stat.NumChildren > 4*keepRecords {
 				t.Errorf("%d records are kept of %d holders", res.Stat.NumChildren, n)
+			}
+			info, err := Inspect(ctx, conns[0], "x")
+			if err != nil || len(info.History) == 0 {
+				t.Fatalf("Inspect returns %+v, %v; want past holders", info, err)
+			}
+			for _, h := range info.History {
+				if h.Since > acquired || h.Until < acquired {
+					t.Fatalf("past holder %s: from %d until %d, want a time around %d", h.Owner, h.Since, h.Until, acquired)
+				}
 			}
 		})
 	}

@@ -101,6 +101,9 @@ func breaking(i *Info, h Participant, record, by string, describe bool) (ops []o
 		ops = append(ops, &op.Subtree{Path: h.Path, Limit: 1})
 	}
 	end := historyRecord{Token: h.Token, Owner: h.Owner, Session: h.Session, Ended: Broken, By: by}
+	if record == "" {
+		end.Since = h.Since
+	}
 	ops = append(ops, ending(deleteExact(h.Path, h.mzxid), record, end)...)
 	if i.MinHoldOf != 0 && h.Path != i.minHold.Path {
 		ops = append(ops, deleteExact(i.minHold.Path, i.minHold.mzxid))

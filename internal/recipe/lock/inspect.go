@@ -287,8 +287,11 @@ func pastHolderOf(n op.Node) PastHolder {
 	if json.Unmarshal(n.Data, &t) != nil {
 		t.Owner = printable(n.Data)
 	}
+	if t.Since == 0 || n.Stat.Version > 0 { // a record that was changed is as old as its grant
+		t.Since = n.Stat.Ctime
+	}
 	return PastHolder{
-		Token: cmp.Or(t.Token, n.Stat.Czxid), Owner: t.Owner, Session: t.Session, Since: n.Stat.Ctime, Until: n.Stat.Mtime,
+		Token: cmp.Or(t.Token, n.Stat.Czxid), Owner: t.Owner, Session: t.Session, Since: t.Since, Until: n.Stat.Mtime,
 		Ended: t.Ended, By: t.By, Orderly: t.Orderly,
 	}
 }

@@ -123,6 +123,7 @@ type Grant struct {
 
 	queue  waitQueue
 	record string
+	since  op.Time // 0 if no other holder can push the record out
 }
 
 // HeldError is the error if a lock is held by another client. Its code is lock_held. If a context ended the waiting,
@@ -201,7 +202,11 @@ var errBusy = errors.New("busy")
 
 func (l *Lock) granted(p *queuePosition) *Grant {
 	l.tidy(p.record)
-	return &Grant{Name: l.spec.Name, Token: p.token, Path: p.path, Owner: l.spec.Owner, queue: l.waitQueue, record: p.record}
+	g := &Grant{Name: l.spec.Name, Token: p.token, Path: p.path, Owner: l.spec.Owner, queue: l.waitQueue, record: p.record}
+	if !l.isExclusive() {
+		g.since = p.since
+	}
+	return g
 }
 
 // seemsTaken guesses whether an exclusive lock has participants, if that costs no round trip. A wrong guess costs a write.
@@ -443,7 +448,7 @@ func (l *Lock) confirm(ctx context.Context, p *queuePosition) (bool, error) {
 	case res.Else:
 		return false, l.refresh(ctx, p)
 	}
-	p.record = res.Results[record].Path
+	p.setRecord(&res.Results[record])
 	p.zxid = res.Zxid
 	p.marker = ""
 	return true, nil
@@ -537,7 +542,7 @@ func (g *Grant) Undo(context.Context) error {
 func (g *Grant) releasing() []op.Op {
 	// Recognised by fsm/accepted.go and access/finish.go.
 	return ending(deleteParticipant(g.Path), g.record, historyRecord{
-		Token: g.Token, Owner: g.Owner, Session: g.queue.conn.Session(), Ended: Released,
+		Token: g.Token, Owner: g.Owner, Session: g.queue.conn.Session(), Ended: Released, Since: g.since,
 	})
 }
 

@@ -204,7 +204,11 @@ func allHeld(ctx context.Context, c recipe.Conn, name string, token op.Zxid, ro 
 		}
 		if granted {
 			queue := waitQueue{conn: c, dir: dir}
-			all = append(all, &Grant{Name: name, Token: h.Token, Path: h.Path, Owner: h.Owner, queue: queue, record: record})
+			g := &Grant{Name: name, Token: h.Token, Path: h.Path, Owner: h.Owner, queue: queue, record: record}
+			if record == "" {
+				g.since = h.Since
+			}
+			all = append(all, g)
 		}
 	}
 

@@ -35,6 +35,7 @@ type historyRecord struct {
 	Ended   string       `json:"ended,omitempty"`   // Released or Broken
 	By      string       `json:"by,omitempty"`      // who broke the lock
 	Orderly bool         `json:"orderly,omitempty"` // see PastHolder
+	Since   op.Time      `json:"since,omitzero"`    // of an ended grant whose first record may be gone
 }
 
 // Why a grant ended.

@@ -30,6 +30,7 @@ type queuePosition struct {
 	path     string
 	token    op.Zxid // the node's czxid
 	record   string  // path of the history record; may be empty
+	since    op.Time // when that was created
 	rank     op.RankInfo
 	minHold  bool // the minimum hold of an earlier holder isn't over
 	zxid     op.Zxid
@@ -145,9 +146,16 @@ func (l *waitQueue) parseEntered(o *op.Txn, res *op.Result) *queuePosition {
 	p := &queuePosition{path: r[i-1].Path, rank: *r[i].Rank, minHold: r[i+1].Stat != nil, zxid: res.Zxid, reported: -1}
 	p.token = p.rank.Token
 	if len(r) > i+2 {
-		p.record = r[i+2].Path
+		p.setRecord(&r[i+2])
 	}
 	return p
+}
+
+func (p *queuePosition) setRecord(created *op.Result) {
+	p.record = created.Path
+	if created.Stat != nil {
+		p.since = created.Stat.Ctime
+	}
 }
 
 // recreate deletes the directory and enters the new one. It fails if the directory isn't empty, or has an ACL, which
