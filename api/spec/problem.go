@@ -23,7 +23,7 @@ type Problem struct {
 	Have        int64        `json:"have,omitempty" doc:"the value that exceeds the limit"`
 	Leader      string       `json:"leader,omitempty"`
 	Holder      *LockHolder  `json:"holder,omitempty" doc:"the holder of the lock, or the leader of the election"`
-	Waiters     *int         `json:"waiters,omitempty" doc:"number of waiters for the lock"`
+	Waiters     *int         `json:"waiters,omitempty" doc:"number of waiters for the lock; missing if readers hold it, and over 100 take part"`
 	FieldErrors []FieldError `json:"field_errors,omitempty" doc:"each invalid field, parameter or header"`
 	Hint        string       `json:"hint" doc:"what to do next"`
 }

@@ -20,8 +20,10 @@ func addHolder(p *spec.Problem, i *lock.Info) {
 	if i == nil {
 		return
 	}
-	n := i.Waiting()
-	p.Waiters = &n
+	// A partial listing doesn't tell the readers that hold the lock from those that wait.
+	if i.Others == 0 || len(i.Holders) == 0 || !i.Holders[0].Shared {
+		p.Waiters = new(i.Waiting())
+	}
 	if len(i.Holders) > 0 {
 		h := i.Holders[0]
 		p.Holder = &spec.LockHolder{Owner: h.Owner, Token: h.Token, Session: h.Session, Since: h.Since}

@@ -8,6 +8,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/protocol/encode"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -68,6 +69,17 @@ func TestHints(t *testing.T) {
 	} {
 		if got := WithURLs(errcode.Of(op.NoNode).HTTP, test.path); got != test.want {
 			t.Errorf("hint for %q:\n got %s\nwant %s", test.path, got, test.want)
+		}
+	}
+}
+
+// TestWaitersOfPartialListing: only the first of 200 participants is listed.
+func TestWaitersOfPartialListing(t *testing.T) {
+	for _, shared := range []bool{false, true} {
+		var p spec.Problem
+		addHolder(&p, &lock.Info{Holders: []lock.Participant{{Shared: shared}}, Others: 199})
+		if known := p.Waiters != nil; known == shared || (known && *p.Waiters != 199) {
+			t.Errorf("shared = %t: waiters = %v, want 199 behind a writer, and none behind a reader", shared, p.Waiters)
 		}
 	}
 }
