@@ -31,7 +31,8 @@ func (t tool) command(args ...string) *exec.Cmd {
 	return cmd
 }
 
-// commands measures what a script pays for each call of coord or etcdctl, from its start to its end.
+// commands measures what a script pays for each call of coord or etcdctl, from its start to its
+// end.
 func (b *bench) commands() error {
 	var tools []tool
 	for _, name := range b.among("etcd") {

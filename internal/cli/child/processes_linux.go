@@ -14,8 +14,8 @@ import (
 
 // left returns the processes that must end. Unlike walk, it is empty only if there are none.
 func (s *supervisor) left() family {
-	// Only the list of all processes is safe from processes that end during the search. But its cost
-	// depends on the machine, and the caller keeps its grant meanwhile.
+	// Only the list of all processes is safe from processes that end during the search. But its
+	// cost depends on the machine, and the caller keeps its grant meanwhile.
 	for range 3 {
 		if f, _, undisturbed := walkChildren(); undisturbed && f.stillRuns() {
 			return s.mustEnd(f)

@@ -130,7 +130,8 @@ func (d *Disk) shrinkHistory(h *watch.History, bytes int64) (bool, error) {
 	return err == nil, err
 }
 
-// loadHistory loads the latest chunks, up to room bytes. The older ones are loaded when a stream needs them.
+// loadHistory loads the latest chunks, up to room bytes. The older ones are loaded when a stream
+// needs them.
 func loadHistory(s *storage.Store, infos []storage.ChunkInfo, room int) ([]watch.Chunk, error) {
 	stored := make([]watch.Chunk, len(infos))
 	for i, c := range slices.Backward(infos) {

@@ -7,7 +7,8 @@
 // duration: at least one second, and more for larger heaps. Between two collections, a server can allocate at least an
 // eighth of its live data. It can allocate more than by default only to fill a heap of 32 MiB, or
 // one and a half times its live data, up to 64 MiB. The costs: when load starts suddenly, there are
-// more collections than by default for a tenth of a second, and a busy server uses up to 24 MiB more.
+// more collections than by default for a tenth of a second, and a busy server uses up to 24 MiB
+// more.
 //
 // While its state grows, a server can allocate only half as much as by default. Otherwise, loading data would end with up to
 // twice the memory that the data needs. The same holds while a member loads or replays its state: a replay makes so much garbage that
