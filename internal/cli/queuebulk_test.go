@@ -133,3 +133,23 @@ func TestRetryAllCountsOnlyItsOwn(t *testing.T) {
 		d.expectItems(3, 0, numbered)
 	})
 }
+
+// TestRetryAllWithRate: a transaction would use up the rate, and delay the account's other writes.
+func TestRetryAllWithRate(t *testing.T) {
+	for _, limit := range []string{"--rate 1000", "--byte-rate 1MiB"} {
+		runDrill(t, 1, nil, func(d *drill) {
+			d.setAside(20, numbered)
+			token := strings.TrimSpace(d.must("coord accounts add app"))
+			d.must("coord accounts set app " + limit)
+			d.Setenv("COORD_TOKEN", token)
+			d.Setenv("COORD_USER", "")
+
+			writes := 0
+			d.cleanUp("queues retry jobs --all", func() { writes++ })
+			if writes != 20 {
+				d.Errorf("with %s, 20 items take %d writes, want one each", limit, writes)
+			}
+			d.expectItems(20, 0, numbered)
+		})
+	}
+}

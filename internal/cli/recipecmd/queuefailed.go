@@ -177,6 +177,7 @@ func settleEach(
 	if all {
 		r = repeatable(r)
 	}
+	together := all && len(ids) > 1 && hasNoRate(ctx, a)
 
 	for i, batch := 0, 1; i < len(ids); {
 		a.Progress("%d of %d items done", i, len(ids))
@@ -213,11 +214,19 @@ func settleEach(
 		if a.Output == "json" {
 			a.Out.JSON(answer.Body)
 		}
-		if all {
+		if together {
 			batch = 2
 		}
 	}
 	return settled, nil
+}
+
+// hasNoRate reports whether it is certain that no rate limits the caller. A rate counts an item of
+// a transaction twice, and makes the account's other writes wait until it has made up for the
+// whole.
+func hasNoRate(ctx context.Context, a *command.Invocation) bool {
+	who, _, err := command.Ask(ctx, a, spec.WhoAmI, &spec.None{})
+	return err == nil && (who.Account == nil || (who.Account.Rate == 0 && who.Account.Limits.ByteRate.Limit == 0))
 }
 
 // Limits of one transaction of settleTogether, so that other requests needn't wait long.

@@ -69,6 +69,10 @@ export async function retryAll(name, { total, zxid }, retry, progress) {
     return { done: problem ? 0 : done, problem }
   }
 
+  // A rate would make the account's other writes wait for a whole transaction.
+  const { data: caller } = await step({ url: '/v1/whoami' })
+  const hasNoRate = caller && !caller.account?.rate && !caller.account?.limits.byte_rate.limit
+
   // Transactions double in size while they succeed. After a refusal, the next item gets a request
   // of its own, which decides whether to go on. Twin: settleEach of the command.
   for (let i = 0, batch = 1; i < ids.length; ) {
@@ -85,7 +89,7 @@ export async function retryAll(name, { total, zxid }, retry, progress) {
     if (problem?.code === 'no_node') continue // another client has retried or dropped it
     if (problem) return end(problem)
     retried++
-    batch = 2
+    batch = hasNoRate ? 2 : 1
   }
   return { status: 200, data: { retried } }
 }
