@@ -14,7 +14,7 @@ func newRoot(t *testing.T) string {
 	root := t.TempDir()
 	if err := errors.Join(os.MkdirAll(filepath.Join(root, "docs/images"), 0o700),
 		os.WriteFile(filepath.Join(root, "README.md"), []byte("before\n"+beginMark+"\n"+endMark+"\nafter\n"), 0o600),
-		os.WriteFile(filepath.Join(root, "docs/performance.md"), []byte(strings.Repeat(beginMark+"outdated"+endMark+" kept", 7)), 0o600),
+		os.WriteFile(filepath.Join(root, "docs/performance.md"), []byte(strings.Repeat(beginMark+"outdated"+endMark+" kept", 8)), 0o600),
 	); err != nil {
 		t.Fatal(err)
 	}
