@@ -44,6 +44,10 @@ func (b *batchWait) timeWrite(took time.Duration) {
 	b.writeTime += (min(took, 2*b.writeTime+time.Millisecond) - b.writeTime) / 4
 }
 
+// pays reports whether writes take long enough for a wait. The timers of an idle process have a
+// resolution of a millisecond, and few clients are back sooner.
+func (b *batchWait) pays() bool { return b.writeTime >= time.Millisecond }
+
 // endWrite takes the number of requests that were waiting when a write ended.
 func (b *batchWait) endWrite(waiting int, now time.Time) {
 	if b.written == 0 {

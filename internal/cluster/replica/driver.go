@@ -78,10 +78,9 @@ func (d *driver) gather() {
 	}
 }
 
-// count records the number of inputs of an iteration. A single client can cause three: the end of
-// the leader's write, and the responses of two followers.
+// count records the number of inputs of an iteration. A single client can cause two: the responses of two followers.
 func (d *driver) count(inputs int) {
-	if inputs > 3 {
+	if inputs > 2 {
 		d.quiet.Store(0)
 	} else {
 		d.quiet.Add(1)
@@ -132,14 +131,21 @@ func (r *Replica) turn(tick, mayWrite bool) {
 	err := r.write(&w)
 	d.lock()
 	if d.works() {
-		// A slow disk holds back no input, so the next write has its requests already.
-		if err == nil && w.Sync && r.core.QuickDisk() && r.Leads() {
-			r.batch.timeWrite(r.syncTime)
-			r.inbox.put(endOfWrite{}, passive)
+		if err == nil && w.Sync {
+			r.expectClients()
 		}
 		d.err = r.written(w, err)
 	} else if !errors.Is(err, ErrRefused) { // a member that stops needn't repeat the write
 		d.err = cmp.Or(d.err, err)
+	}
+}
+
+// expectClients lets the next batch wait after a write, if that can pay. A disk that isn't quick
+// holds back no input, so the next write has its requests already.
+func (r *Replica) expectClients() {
+	r.batch.timeWrite(r.syncTime)
+	if r.batch.pays() && r.core.QuickDisk() && r.Leads() {
+		r.inbox.put(endOfWrite{}, passive)
 	}
 }
 
