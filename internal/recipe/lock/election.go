@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	crand "crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -455,6 +456,16 @@ type ElectionInfo struct {
 // Resigning reports whether a transfer has asked the leader to resign.
 func (i *ElectionInfo) Resigning() bool {
 	return len(i.Holders) > 0 && i.Holders[0].mzxid > i.Leader.Token
+}
+
+// Successor returns the id of the candidate that a transfer has named, while the leader is
+// resigning. It is "" otherwise, and after the grace period.
+func (i *ElectionInfo) Successor() string {
+	var h handover
+	if !i.Resigning() || json.Unmarshal(i.minHoldData, &h) != nil || h.Token != i.Leader.Token {
+		return ""
+	}
+	return h.To
 }
 
 // InspectElection reads the leader, the candidates and the recent leaders. The error is no_lock if the election has

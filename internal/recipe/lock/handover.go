@@ -55,27 +55,37 @@ type handover struct {
 	By    string  `json:"by,omitempty"`
 }
 
-// Transfer makes the candidate with this id the next leader, whatever its priority. One transaction asks the leader to resign, and
-// deletes the nodes of the candidates between the two. Those that still campaign enter the wait queue again at its end. by is
-// recorded as the one who did it. The error is not_leader_candidate if there is no such candidate, and mixed_dialect if there are
-// candidates of another client library. forced says that the old term has ended at once.
-func Transfer(ctx context.Context, c recipe.Conn, name, to, by string) (forced bool, _ error) {
+// Transferred says what a transfer has done.
+type Transferred struct {
+	Forced    bool // the old term has ended at once
+	Unchanged bool // the candidate was the leader or the successor already
+}
+
+// Transfer makes the candidate with this id, or else in the session with this id, the next leader,
+// whatever its priority. One transaction asks the leader to resign, and deletes the nodes of the
+// candidates between the two. Those that still campaign enter the wait queue again at its end. by
+// is recorded as the one who did it. The error is not_leader_candidate if there is no such
+// candidate, and mixed_dialect if there are candidates of another client library.
+func Transfer(ctx context.Context, c recipe.Conn, name, to, by string) (Transferred, error) {
 	dir, err := recipe.Dir(recipe.ElectionsDir, name)
 	if err != nil {
-		return false, err
+		return Transferred{}, err
 	}
 
 	res, err := transfer(ctx, c, dir, func() (*op.Txn, error) { return planTransfer(ctx, c, name, to, by, true) })
 	if errors.Is(err, &op.Error{Code: op.Denied}) { // only the timer needs more permissions than breaking a lock
 		res, err = transfer(ctx, c, dir, func() (*op.Txn, error) { return planTransfer(ctx, c, name, to, by, false) })
 	}
-	if res == nil || err != nil {
-		return false, err
+	if err != nil {
+		return Transferred{}, err
+	}
+	if res == nil || len(res.Results) == 0 {
+		return Transferred{Unchanged: true}, nil
 	}
 
 	// The result may be that of an earlier request, so it decides, and not the plan. Only a forced
 	// transfer begins with a deletion.
-	return len(res.Results) > 0 && res.Results[0].Count > 0, nil
+	return Transferred{Forced: res.Results[0].Count > 0}, nil
 }
 
 // transfer executes a plan. The result is nil if there is nothing to do.
@@ -110,7 +120,7 @@ func planTransfer(ctx context.Context, r recipe.Reader, name, to, by string, tim
 	if other := (&Info{Waiters: line}).foreign(); other != "" {
 		return nil, noPriorities(i.Dir, other)
 	}
-	at := slices.IndexFunc(line, func(c Participant) bool { return c.Owner == to })
+	at := findCandidate(line, to)
 	if at < 0 {
 		return nil, noCandidate(i.Dir, fmt.Sprintf("there is no candidate %q", to))
 	}
@@ -136,10 +146,27 @@ func planTransfer(ctx context.Context, r recipe.Reader, name, to, by string, tim
 	}
 	if timed {
 		// Replace would keep the TTL of an earlier timer.
-		timer := timerNode(i.Dir, grace, handover{i.Leader.Token, op.Base(next.Path), to, by})
+		timer := timerNode(i.Dir, grace, handover{i.Leader.Token, op.Base(next.Path), next.Owner, by})
 		txn.Then = append(txn.Then, timer, &op.Delete{Path: timer.Path, If: op.Always}, timer)
 	}
 	return txn, err
+}
+
+// findCandidate returns the position of the candidate that a transfer names, or -1. Of several
+// with one id, it chooses the newest session, because a process that has crashed and restarted
+// stays a candidate until its old session expires. Positions don't tell: a member that waits for a
+// dead client may move it to the end.
+func findCandidate(line []Participant, to string) int {
+	at := -1
+	for i, c := range line {
+		if c.Owner == to && (at < 0 || c.Session > line[at].Session) {
+			at = i
+		}
+	}
+	if at >= 0 {
+		return at
+	}
+	return slices.IndexFunc(line, func(c Participant) bool { return c.Session.String() == to })
 }
 
 // timerNode returns the operation that creates the timer.

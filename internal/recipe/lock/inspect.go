@@ -87,7 +87,8 @@ type Info struct {
 	Delayed   *Delayed      // nil if there is no lock delay
 	History   []PastHolder  // newest first
 
-	minHold Participant // the node of the minimum hold, if MinHoldOf isn't 0
+	minHold     Participant // the node of the minimum hold, if MinHoldOf isn't 0
+	minHoldData []byte
 }
 
 // Values of Info.Mode.
@@ -197,7 +198,7 @@ func (i *Info) add(n op.Node) {
 	name := op.Base(n.Path)
 	if n.Path == (&waitQueue{dir: i.Dir}).minHoldPath() {
 		t := pastHolderOf(n)
-		i.MinHoldOf = t.Token
+		i.MinHoldOf, i.minHoldData = t.Token, n.Data
 		i.minHold = Participant{Path: n.Path, Token: t.Token, Session: t.Session, Owner: t.Owner, Since: t.Since, mzxid: n.Stat.Mzxid}
 	}
 	number, ok := locknode.Number(name)
