@@ -93,11 +93,12 @@ func TestFailedRuns(t *testing.T) {
 		d.must("coord rm /once/shop-d/run")
 
 		r := d.shell("coord once ls")
+		d.shows(r, "shop-a running\nshop-b done\nshop-c failed")
 		d.shows(r, `
 the last run of "shop-c" failed on web-0 at 2000-…Z: panic
 the last run of "shop-a" failed on web-2 at 2000-…Z: "no\ndisk"
 the run of "shop-d" in this period didn't finish`)
-		if strings.Contains(r.err, "shop-b") || strings.Contains(r.out, "failed") {
+		if strings.Contains(r.err, "shop-b") || strings.Contains(r.out, "failed on") {
 			d.Errorf("coord once ls: got %s, want no note on shop-b, and none in the table", r.show())
 		}
 	})

@@ -205,6 +205,7 @@ func (p *page) accessible() {
 		}
 		eval[bool](p, string(axe)+";true")
 	}
+	eval[bool](p, "!document.getAnimations().forEach(a => a.cancel())") // a row's tint fades from the colours of its theme
 	for _, finding := range eval[[]string](p, `axe.run({resultTypes: ['violations'], preload: false}).then(r => r.violations
 		.filter(v => v.impact === 'serious' || v.impact === 'critical')
 		.map(v => [location.hash, v.id, v.nodes[0].html, v.nodes[0].failureSummary].join(': ')))`) {

@@ -83,7 +83,7 @@ func printJobs(ctx context.Context, a *command.Invocation, _ []string) error {
 }
 
 // noteProblems names the jobs that need attention, because in a long list their rows have scrolled
-// away. The most urgent come last. The table has no column for this, since scripts may read it.
+// away. The most urgent come last.
 func noteProblems(a *command.Invocation, jobs []spec.Once) {
 	failed := slices.DeleteFunc(slices.Clone(jobs), func(job spec.Once) bool { return !hasFailed(&job) })
 	slices.SortStableFunc(failed, func(x, y spec.Once) int { return cmp.Compare(x.Last.Ended, y.Last.Ended) })
@@ -119,6 +119,9 @@ func jobRow(a *command.Invocation, job *spec.Once) []string {
 	}
 	if hasFailed(job) {
 		row[6] = a.Out.Color(command.Bad, row[6])
+		if job.State == "done" {
+			row[1] = "failed"
+		}
 	}
 	return row
 }

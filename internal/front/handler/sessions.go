@@ -80,6 +80,15 @@ func MaySee(v *fsm.View, s fsm.Session, auth []op.Identity) bool {
 	return !v.Access().HasRules() || s.OpenedBy(auth) || AccountOf(v, s, auth) != "" || v.Access().Administers(auth)
 }
 
+// NoSession returns the error for a session that doesn't exist or that MaySee hides. It is the same
+// for both, so that it doesn't reveal which sessions exist.
+func NoSession(v *fsm.View, id string, auth []op.Identity) error {
+	if v.Access().HasRules() && !v.Access().Administers(auth) {
+		return op.Errorf(op.NoSession, "session %.64s has ended or doesn't exist, or you may not see it", id)
+	}
+	return op.Errorf(op.NoSession, "session %.64s has ended, or doesn't exist", id)
+}
+
 // ShowSession describes a session with its ephemeral nodes. Nodes that the caller may not read are only counted.
 func ShowSession(v *fsm.View, s fsm.Session, auth []op.Identity) spec.Session {
 	out := newSession(v, s, auth)

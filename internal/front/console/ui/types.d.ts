@@ -24,7 +24,7 @@ type Answer<T> = Live<T> & { status: number; tag?: string }
 type Page<T> = { rows: T[]; offset: number; total: number; hidden: number }
 type Column<T> = { title: string; cell: (row: T) => Content; width?: number | string; class?: string }
 type Hit = { screen: string; name: string; label: string }
-type Pulse = { cluster: string; member: string; now: number; current: boolean; lab: boolean }
+type Pulse = { cluster: string; member: string; now: number; current: boolean; lab: boolean; admitted: boolean }
 
 type Health = {
   status: 'healthy' | 'degraded' | 'no_quorum' | 'could_not_tell'
@@ -111,13 +111,13 @@ type Contest = {
   name: string
   mode?: string
   slots?: number
-  value?: string
   holders: Page<Party>
   waiters: Page<Party>
   history?: Party[]
   delayed?: Party & { until: string }
   kept_after?: string
 }
+type Election = Contest & { value?: string; resigning?: boolean; successor?: string; namesakes: number[] }
 type LockPage = Page<Contest> & { deadlock?: { owner: string; lock: string }[] }
 type Session = {
   id: string
@@ -129,7 +129,6 @@ type Session = {
   opened: string
   ephemerals: number
   metadata?: string | null
-  time_left?: string
 }
 type Service = { name: string; passing: number; warning: number; critical: number; tags: string[] }
 type Instance = {

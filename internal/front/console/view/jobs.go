@@ -36,6 +36,15 @@ func readJob(ctx context.Context, x handler.Request, name string) (job, error) {
 	return j, nil
 }
 
+// showJob is readJob for a name from a URL. The API calls a job that has never been started due.
+func showJob(ctx context.Context, x handler.Request, q *Query) (any, error) {
+	j, err := readJob(ctx, x, q.Name)
+	if _, exists := x.State().Usage(op.Join(once.Dir, q.Name)); err == nil && !exists {
+		return nil, op.Errorf(op.NoNode, "there is no such job: %s. A job appears with its first run", q.Name)
+	}
+	return j, err
+}
+
 // jobs lists jobs by name. Those of the first maxJobs that need attention come first.
 func jobs(ctx context.Context, x handler.Request, q *Query) (any, error) {
 	list, hidden, errNames := names(x, once.Dir, q)

@@ -18,7 +18,6 @@ type contest struct {
 	Name      string        `json:"name"`
 	Mode      string        `json:"mode,omitempty"`
 	Slots     int           `json:"slots,omitempty"`
-	Value     string        `json:"value,omitempty"` // of the leader
 	Holders   page[party]   `json:"holders"`
 	Waiters   page[party]   `json:"waiters"`
 	History   []party       `json:"history,omitempty"`
@@ -114,24 +113,4 @@ func showLock(ctx context.Context, x handler.Request, q *Query) (any, error) {
 		return nil, err
 	}
 	return newContest(i, q), nil
-}
-
-func elections(ctx context.Context, x handler.Request, q *Query) (any, error) {
-	list, hidden, err := inUse(x, recipe.ElectionsDir, q)
-	if err != nil {
-		return nil, err
-	}
-	return describe(cut(list, hidden, q), func(name string) (any, error) { return election(ctx, x, &Query{Name: name, Limit: 1}) })
-}
-
-func election(ctx context.Context, x handler.Request, q *Query) (any, error) {
-	i, err := lock.InspectElection(ctx, x, q.Name)
-	if err != nil {
-		return nil, err
-	}
-	c := newContest(&i.Info, q)
-	if len(c.Holders.Rows) > 0 {
-		c.Holders.Rows[0].Token, c.Value = i.Leader.Token, preview([]byte(i.Leader.Value))
-	}
-	return c, nil
 }

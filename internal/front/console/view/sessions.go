@@ -2,11 +2,16 @@ package view
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
+	"github.com/coord-kv/coord/internal/recipe/once"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -31,15 +36,35 @@ func findSessions(x handler.Request, q *Query) (page[spec.Session], error) {
 
 func sessions(_ context.Context, x handler.Request, q *Query) (any, error) { return findSessions(x, q) }
 
-// session shows a session and what it holds.
-func session(_ context.Context, x handler.Request, q *Query) (any, error) {
+func visibleSession(x handler.Request, name string) (fsm.Session, error) {
 	var id op.SessionID
-	invalid := id.UnmarshalText([]byte(q.Name))
+	invalid := id.UnmarshalText([]byte(name))
 	s, ok := x.State().Session(id)
 	if invalid != nil || !ok || !handler.MaySee(x.State(), s, x.Auth()) {
-		return nil, op.Errorf(op.NoSession, "session %.64s has ended, or doesn't exist", q.Name)
+		return s, handler.NoSession(x.State(), name, x.Auth())
+	}
+	return s, nil
+}
+
+// timeLeft asks the leader, unlike all other views. The API's route would also list all nodes of
+// the session.
+func timeLeft(ctx context.Context, x handler.Request, q *Query) (any, error) {
+	s, err := visibleSession(x, q.Name)
+	if err != nil {
+		return nil, err
+	}
+	return x.TimeLeft(ctx, s.ID), nil
+}
+
+// session shows a session and what it holds. Plain nodes come last, because they can be many.
+func session(_ context.Context, x handler.Request, q *Query) (any, error) {
+	s, err := visibleSession(x, q.Name)
+	if err != nil {
+		return nil, err
 	}
 	shown := handler.ShowSession(x.State(), s, x.Auth())
+	inRecipes := slices.DeleteFunc(slices.Clone(shown.Nodes), isPlain)
+	shown.Nodes = append(inRecipes, slices.DeleteFunc(shown.Nodes, func(path string) bool { return !isPlain(path) })...)
 	holds, err := describe(cut(shown.Nodes, shown.Hidden, q), func(path string) (link, error) { return holding(x, path), nil })
 	shown.Nodes = nil
 	return struct {
@@ -48,13 +73,24 @@ func session(_ context.Context, x handler.Request, q *Query) (any, error) {
 	}{shown, holds}, err
 }
 
+// isPlain reports whether a node is outside the directories that holding knows.
+func isPlain(path string) bool {
+	dirs := []string{discovery.Dir, recipe.LocksDir, recipe.ElectionsDir, once.Dir, queuenode.Dir}
+	return !slices.ContainsFunc(dirs, func(dir string) bool { return strings.HasPrefix(path, dir+"/") })
+}
+
 // holding says what an ephemeral node stands for.
 func holding(x handler.Request, path string) link {
 	dir := op.Parent(path)
 	rank := x.State().Read(&op.Rank{Path: path}, x.Auth()).Rank
+	queue, part, item := queuenode.Split(path)
 	switch base, name := op.Parent(dir), op.Base(dir); {
 	case base == discovery.Dir:
 		return link{"services", name, "Instance of"}
+	case base == once.Dir && op.Base(path) == once.RunNode:
+		return link{"jobs", name, "Runs job"}
+	case part == queuenode.Claims && queuenode.IsItem(item):
+		return link{"queues", op.Base(queue), "Has item " + item + " of"}
 	case rank == nil:
 	case base == recipe.LocksDir && int(rank.Position) < x.State().Line(dir).Held:
 		return link{"locks", name, "Holds lock"}

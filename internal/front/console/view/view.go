@@ -54,8 +54,7 @@ func All(r *vitals.Recorder) map[string]View {
 		"locks": locks, "lock": showLock, "elections": elections, "election": election, "sessions": sessions, "session": session,
 		"services": h.services, "service": service, "queues": queues, "queue": queueItems, "failed": failedItems,
 		"configs": configs, "application": application, "attention": h.attention, "ephemerals": ephemerals,
-		"jobs": jobs, "accounts": accounts, "quotas": prefixQuotas,
-		"job": func(ctx context.Context, x handler.Request, q *Query) (any, error) { return readJob(ctx, x, q.Name) },
+		"jobs": jobs, "job": showJob, "accounts": accounts, "quotas": prefixQuotas, "time_left": timeLeft,
 	}
 }
 

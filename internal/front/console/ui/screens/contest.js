@@ -14,7 +14,7 @@ export const Holder = ({ party, label, token, children }) => html`
     ${children && html`<div>${children}</div>`}
   </div>`
 
-/** @param {{title: string, page: Page<Party>, onMove: (offset: number) => void, action?: (p: Party) => Content}} props */
+/** @param {{title: string, page: Page<Party>, onMove: (offset: number) => void, action?: (p: Party, index: number) => Content}} props */
 export function WaitQueue({ title, page, onMove, action }) {
   const now = clock.use()
   const wait = (/** @type {Party} */ p) => Math.max(1, now - Date.parse(p.since))
@@ -25,7 +25,7 @@ export function WaitQueue({ title, page, onMove, action }) {
       ${page.rows.map((p, i) => html`<li key=${p.token}>
         <div class="line">
           <span class="note">${page.offset + i + 1}</span><${Name} text=${p.owner} /><${SessionLink} id=${p.session} />
-          <span class="right">${duration(wait(p))}</span>${action?.(p)}
+          <span class="right">${duration(wait(p))}</span>${action?.(p, i)}
         </div>
         ${!action && html`<${Meter} part=${wait(p) / wait(page.rows[0])} />`}
       </li>`)}

@@ -42,13 +42,26 @@ function Timeline({ election }) {
   </div>`
 }
 
-/** @type {(name: string, leader: Party | undefined, to: string) => void} */
-const confirmTransfer = (name, leader, to) => ask({
-  title: `Make ${to} the leader?`,
-  text: html`${leader && html`<bdi>${leader.owner}</bdi> is asked to stop, and the new term begins after that, unless the transfer has to be forced. `}
+/** @type {(answer: {forced?: boolean, unchanged?: boolean}, leader?: Party) => string} */
+function outcome({ forced, unchanged }, leader) {
+  if (unchanged) return 'Nothing has changed: that candidate is the next leader already'
+  if (forced) return 'The transfer was forced: the old leader may still be working'
+  return leader ? 'The leader was asked to stop' : 'That candidate leads next'
+}
+
+/**
+ * If others have the candidate's name, its session tells them apart.
+ * @type {(name: string, leader: Party | undefined, to: Party, namesakes: number) => void}
+ */
+const confirmTransfer = (name, leader, to, namesakes) => ask({
+  title: `Make ${to.owner} the leader?`,
+  text: html`${namesakes > 0 && html`<p class="warn">
+      ${namesakes + 1} candidates have this name. This is the one in session <code>${to.session}</code>. After a crash and a restart, the live one has the newest session.
+    </p>`}
+    ${leader && html`<bdi>${leader.owner}</bdi> is asked to stop, and the new term begins after that, unless the transfer has to be forced. `}
     The candidates in between go to the end of the wait queue.`,
-  button: 'Transfer', command: transfer(name, to), outdated: 'The leader or the candidates have changed meanwhile',
-  done: answer => (answer.forced ? 'The transfer was forced: the old leader may still be working' : 'The leader was asked to stop'),
+  button: 'Transfer', command: transfer(name, (namesakes && to.session) || to.owner),
+  outdated: 'The leader or the candidates have changed meanwhile', done: answer => outcome(answer, leader),
 
   // A transfer has no condition on the term. A leader that begins after this read is asked to stop
   // like any other.
@@ -61,7 +74,7 @@ const confirmTransfer = (name, leader, to) => ask({
 
 function Details({ name = '' }) {
   const [offset, setOffset] = useState(0)
-  /** @type {Live<Contest>} */
+  /** @type {Live<Election>} */
   const { data: election, problem } = useLive(view('election', { name, offset }))
   const [mayTransfer, readOnly] = useMayForce('/elections', name, Number(election?.holders.rows[0]?.token) > 0)
   const next = election?.waiters.rows[0]
@@ -71,22 +84,34 @@ function Details({ name = '' }) {
   )
   if (!election) return html`<${Missing} problem=${problem} />`
   const [leader] = election.holders.rows
+  const makeLeader = (/** @type {Party} */ p, index = 0) =>
+    html`<${Action} onClick=${() => confirmTransfer(name, leader, p, election.namesakes[index])}>Make leader…<//>`
   return html`
     <${DetailsHead} name=${name}>${next && readOnly}<//>
     ${leader ? html`<${Holder} party=${leader} label="Leader" token="Term">${election.value && html`<code>${election.value}</code>`}<//>` : html`<p class="dim">There is no leader.</p>`}
+    ${election.resigning && html`<p class="pager"><${Flag} kind="warn">A transfer is pending<//></p>
+      <p class="dim">
+        The leader was asked to stop. <bdi>${election.successor || 'The first candidate'}</bdi> begins when the leader has resigned, its session has ended, or its grace period is over.
+      </p>`}
     <${Section} title="Timeline">A gap is time without a leader<//>
     <${Timeline} election=${election} />
     <${WaitQueue} title="Candidates" page=${election.waiters} onMove=${setOffset}
-      action=${(/** @type {Party} */ p) => mayTransfer && html`<${Action} onClick=${() => confirmTransfer(name, leader, p.owner)}>Make leader…<//>`} />
+      action=${mayTransfer ? makeLeader : () => null} />
     <${History} title="Earlier terms" history=${election.history} />`
 }
 
-/** @type {import('../table.js').List<Contest>} */
+/** @param {Election} e */
+function leaderOf(e) {
+  if (!e.holders.total) return html`<${Flag} kind="warn">None<//>`
+  return html`<div><${Name} text=${e.holders.rows[0].owner} />${e.resigning && html`<div class="warn">Transfer pending</div>`}</div>`
+}
+
+/** @type {import('../table.js').List<Election>} */
 const list = {
   title: 'Elections', view: 'elections', order: 'by name', id: e => e.name,
   columns: [
     { title: 'Election', cell: e => html`<${Name} text=${e.name} />` },
-    { title: 'Leader', cell: e => e.holders.total ? html`<${Name} text=${e.holders.rows[0].owner} />` : html`<${Flag} kind="warn">None<//>` },
+    { title: 'Leader', cell: leaderOf },
     { title: 'Candidates', width: 88, class: 'num', cell: e => count(e.waiters.total) },
     { title: 'Recent terms', width: '42%', class: 'optional', cell: e => html`<${Timeline} election=${e} />` },
   ],

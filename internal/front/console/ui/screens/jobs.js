@@ -44,8 +44,15 @@ const meanings = {
   running: 'Other starts are skipped while it runs.',
   overdue: 'The run has lasted for nearly its whole interval. Every start fails until it ends.',
   done: 'The job has run in this period, so other starts are skipped.',
+  failed: 'The run of this period has failed, but it counts, so other starts are skipped.',
   unfinished: 'The run of this period was stopped, or its session has ended. The next start runs the job again, unless it asks for at most once.',
   damaged: 'The record of its last run is damaged, so the job can’t start. Delete that record:',
+}
+
+/** @param {Job} job */
+function meaning(job) {
+  if (job.run?.overdue) return meanings.overdue
+  return job.state === 'done' && has(job, 'failed_run') ? meanings.failed : meanings[job.state || 'damaged']
 }
 
 function Details({ name = '' }) {
@@ -68,7 +75,7 @@ function Details({ name = '' }) {
       ${run && (mayBelow('d') ? html`<${Action} kind="danger" onClick=${() => confirmStop(name, run)}>Stop…<//>` : known && html`<${ReadOnly} path="/once/${name}" />`)}
     <//>
     <p>${state(job)}</p>
-    <p class="dim">${meanings[run?.overdue ? 'overdue' : job.state || 'damaged']}</p>
+    <p class="dim">${meaning(job)}</p>
     ${run && html`<${Holder} party=${run} label="Run by" token="Token" />`}
     ${has(job, 'damaged') ? html`<div class="pager"><${Copyable} text=${coord.deleteLastRun(name)} /></div>` : html`
       <${Section} title="Last finished run" />

@@ -1,10 +1,10 @@
 import { html, useState } from '../shared/preact.js'
 import { coord } from '../cli.js'
 import { golang, useCommands } from '../commands.js'
-import { ask } from '../dialogs.js'
+import { ask, show } from '../dialogs.js'
 import { count, date, duration, milliseconds, plural } from '../format.js'
-import { eventual, useLive, view } from '../live.js'
-import { Action, Age, Facts, Missing, Name, Section } from '../parts.js'
+import { oldSince, useLive, view } from '../live.js'
+import { Action, Age, Facts, Failure, Missing, Name, Section } from '../parts.js'
 import { useRights } from '../rights.js'
 import { go, href } from '../route.js'
 import { failure, send } from '../socket.js'
@@ -22,19 +22,55 @@ function gainOf(shown, now) {
   return added ? `${nodes}, and this is new: ${added.label} ${added.name}` : now.ephemerals > shown.ephemerals ? nodes : ''
 }
 
-/** @type {(shown: Holdings, command: Command) => void} */
-function confirmEnd(shown, command) {
-  const { id } = shown
+/** @param {{rows: Hit[], linked?: boolean}} props */
+const Holds = ({ rows, linked }) => html`<ul class="entries">
+  ${rows.map(h => html`<li class="line">
+    <span class="note term">${h.label}</span>
+    ${linked ? html`<a class="cut" href=${href(h.screen, h.name)}><${Name} text=${h.name} /></a>` : html`<${Name} text=${h.name} />`}
+  </li>`)}
+</ul>`
+
+/** @type {Record<string, string>} */
+const consequences = {
+  locks: 'Its locks pass to the next waiters.',
+  elections: 'Its leaderships pass to the next candidates.',
+  jobs: 'Its runs stay unfinished, and the next start may run those jobs again.',
+  queues: 'Its items go back to their queues, or fail if this was their last attempt.',
+  services: 'Its service instances disappear.',
+}
+
+const maxNamed = 10 // holdings in the dialog
+
+/** @param {{session: Holdings}} props */
+function Consequences({ session: { ephemerals, holds } }) {
+  if (!ephemerals) return 'It holds nothing.'
+  const rows = holds.rows.slice(0, maxNamed)
+  const cut = holds.rows.length < ephemerals && holds.rows.at(-1)?.screen !== 'tree' // plain nodes come last
+  const sentences = Object.entries(consequences).filter(([screen]) => cut || holds.rows.some(h => h.screen === screen))
+  return html`
+    <p>This deletes ${plural(ephemerals, 'ephemeral node')}. ${sentences.map(([, text]) => text).join(' ')}</p>
+    <${Holds} rows=${rows} />
+    ${ephemerals > rows.length && html`<p class="note">And ${count(ephemerals - rows.length)} more, which the session’s screen lists.</p>`}`
+}
+
+/**
+ * The screen may show a later page, but what matters most is on the first.
+ * @type {(id: string, command: Command) => Promise<void>}
+ */
+async function confirmEnd(id, command) {
+  const read = () => send({ url: `/ui/views/session?name=${id}` })
+  const { data: shown, problem } = await read()
+  if (problem) return show(`End session ${id}?`, html`<${Failure} problem=${problem} />`)
+
   let warned = false
   ask({
-    title: `End session ${shown.name || id}?`,
-    text: `This deletes ${plural(shown.ephemerals, 'ephemeral node')}. The session’s locks and leaderships pass to the next waiters, and its service instances disappear.`,
+    title: `End session ${shown.name || id}?`, text: html`<${Consequences} session=${shown} />`,
     retype: id, button: 'End the session', done: 'Session ended', command, onDone: () => go('sessions'),
     outdated: 'This session has ended already',
 
     // It refuses only once, or nobody could end a session that keeps creating nodes.
     async run() {
-      const now = await send({ url: `/ui/views/session?name=${id}&offset=${shown.holds.offset}` })
+      const now = await read()
       if (now.problem) return now
       const gain = gainOf(shown, now.data)
       if (warned || !gain) return send(command)
@@ -50,8 +86,8 @@ function Details({ name: id = '' }) {
   const [offset, setOffset] = useState(0)
   /** @type {Live<Holdings>} */
   const { data: session, problem } = useLive(view('session', { name: id, offset }))
-  // Only this route has the time left. It needs a leader, and lists all nodes of the session.
-  const left = useLive(session && session.ephemerals <= 50 && eventual(url)).data?.time_left
+  const left = useLive(session && `/ui/views/time_left?name=${session.id}`) // not eventual, because only the leader knows
+  const old = oldSince.use()
   const { known, administer } = useRights('/')
   const end = {
     title: 'End this session', method: 'DELETE', url, coord: coord.endSession(id),
@@ -61,18 +97,16 @@ function Details({ name: id = '' }) {
   if (!session) return html`<${Missing} problem=${problem} />`
   const facts = {
     ID: html`<code>${id}</code>`, Account: session.account, Identity: session.identity, Opened: date(session.opened), Timeout: duration(milliseconds(session.ttl)),
-    'Expires without a keep-alive in': left ? duration(milliseconds(left)) : '–', Metadata: session.metadata,
+    'Expires without a keep-alive in': left.loading ? '…' : left.data && !old ? duration(milliseconds(left.data)) : 'Unknown: the leader doesn’t answer', Metadata: session.metadata,
   }
   return html`
     <${DetailsHead} name=${session.name || id}>
-      ${administer ? html`<${Action} kind="danger" onClick=${() => confirmEnd(session, end)}>End…<//>` : known && html`<span class="note">Only an administrator may end it</span>`}
+      ${administer ? html`<${Action} kind="danger" onClick=${() => confirmEnd(session.id, end)}>End…<//>` : known && html`<span class="note">Only an administrator may end it</span>`}
     <//>
     <${Facts} of=${facts} />
     <${Section} title="What ends with it" />
     ${!session.ephemerals && html`<p class="dim">It holds nothing.</p>`}
-    <ul class="entries">
-      ${session.holds.rows.map(h => html`<li class="line"><span class="note term">${h.label}</span><a class="cut" href=${href(h.screen, h.name)}><${Name} text=${h.name} /></a></li>`)}
-    </ul>
+    <${Holds} rows=${session.holds.rows} linked />
     <${Pager} page=${session.holds} onMove=${setOffset} />`
 }
 
