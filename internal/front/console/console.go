@@ -89,4 +89,6 @@ type Pulse struct {
 	Now     int64  `json:"now"`     // in Unix milliseconds; ages don't depend on the browser's clock
 	Current bool   `json:"current"` // a linearizable read has succeeded
 	Lab     bool   `json:"lab"`
+
+	Admitted bool `json:"admitted"` // the cluster serves the caller at all
 }

@@ -34,6 +34,27 @@ export const sleep = ms => new Promise(resolve => setTimeout(resolve, ms))
 export const isRefusal = (/** @type {{status: number} | undefined} */ a) => a?.status === 401 || a?.status === 403
 
 /**
+ * Waits until a refused read may succeed, because the user has other rights at its path than were
+ * tried, and returns their tag. Each refusal is a line of the audit log, while asking for the rights
+ * isn't. They don't decide every read, so the wait also ends after five minutes.
+ * @type {(path: string | undefined, tried: string, waits: () => boolean) => Promise<string>}
+ */
+async function awaitRights(path, tried, waits) {
+  for (const end = performance.now() + 300_000; waits() && performance.now() < end;) {
+    await pause(document.hidden ? 15_000 : 2000)
+    if (!waits() || !pulse.value.admitted) continue
+
+    /** @type {Answer<Rights>} */
+    const { data: r, tag = '' } = await send({ url: view('rights', { name: path || '/' }) })
+    if (!r) continue
+    const mayRead = r.administrator || (r.perms.includes('r') && !r.denied_by_acl.includes('r'))
+    if (mayRead && tag !== tried) return tag
+    if (!mayRead) tried = ''
+  }
+  return tried
+}
+
+/**
  * Repeats a read and reports each new answer, until the returned function is called.
  * @param {() => string} url
  * @param {(answer: Answer<any>) => void} report
@@ -44,14 +65,20 @@ export function follow(url, report, period = 1000) {
   async function repeat() {
     /** @type {Answer<any> | undefined} */
     let last
+    let tried = '' // the tag of the rights with which a refused read was last repeated
     while (!stopped) {
       const [start, before, caller] = [performance.now(), refreshes, authorization.value]
       const answer = await send({ url: url(), unless: last?.tag })
       if (stopped || caller !== authorization.value) continue
       if (answer.status !== 0 && answer.status !== 304) report((last = answer))
-      // Each refusal is a line of the audit log. A busy member gets fewer requests.
-      const usual = period + Math.min(3 * (performance.now() - start), 1000)
-      if (before === refreshes) await pause(isRefusal(last) ? 300_000 : document.hidden ? 15_000 : usual)
+      const waits = () => !stopped && before === refreshes
+      if (isRefusal(last)) {
+        tried = await awaitRights(last?.problem?.path, tried, waits)
+      } else {
+        tried = ''
+        const usual = period + Math.min(3 * (performance.now() - start), 1000) // less load for a busy member
+        if (waits()) await pause(document.hidden ? 15_000 : usual)
+      }
     }
   }
   repeat()
@@ -86,7 +113,7 @@ export const view = (name, query) => eventual('/ui/views/' + name, query)
 export const escapePath = (/** @type {string} */ path) => path.split('/').map(encodeURIComponent).join('/')
 export const nodeURL = (path = '') => '/v1/nodes' + escapePath(path)
 
-export const pulse = new Store(/** @type {Pulse} */ ({ member: location.host, now: Date.now(), current: true, lab: false }))
+export const pulse = new Store(/** @type {Pulse} */ ({ member: location.host, now: Date.now(), current: true, lab: false, admitted: true }))
 /** The member's time, once a second. */
 export const clock = new Store(Date.now())
 /** The time since which the data may be old; 0 while it is current. */
@@ -122,6 +149,8 @@ follow(() => '/ui/views/pulse', ({ data, problem }) => {
     confirmed = Date.now()
     wasCurrent.set(true)
   }
+  const wasAdmitted = pulse.value.admitted
   pulse.set(data)
+  if (data.admitted && !wasAdmitted) refresh()
   tick()
 })
