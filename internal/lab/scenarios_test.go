@@ -285,6 +285,52 @@ func TestStalledScript(t *testing.T) {
 	})
 }
 
+// Any member takes a write over a slow link, whichever end of the link it is.
+func TestWriteOverSlowLink(t *testing.T) {
+	for _, c := range []struct{ slow, writer string }{{"n3", "n3"}, {"n1", "n3"}, {"n1", "n1"}} {
+		t.Run(c.slow+"/"+c.writer, func(t *testing.T) {
+			testSteps(t, "linearizable", "R1=ajar", func(s *script) {
+				s.r.cluster.Free()
+				s.check(s.r.cluster.Set(c.slow, cluster.Faults{Link: cluster.Slow}))
+				s.wait(s.write("A", c.writer, "shut"))
+				s.wait(s.write("A", c.writer, "ajar"))
+				s.readAll("A", c.writer)
+			})
+		})
+	}
+}
+
+// A paused member sends no response before it runs again, and none if it is killed instead.
+func TestPausedMember(t *testing.T) {
+	for _, c := range []struct{ next, level, want string }{
+		{cluster.Running, "session", "R1=shut"},
+		{cluster.Killed, "eventual", "R1!unreachable"},
+	} {
+		for range 10 { // a response races with the end of its connection
+			testSteps(t, c.level, c.want, func(s *script) {
+				s.process("n3", cluster.Paused)
+				s.must(s.write("A", "n1", "shut"))
+				k := s.read("A", "n3")
+				s.sleep(time.Second)
+				s.process("n3", c.next)
+				s.wait(k)
+				s.process("n3", cluster.Running)
+			})
+		}
+	}
+}
+
+// Some responses need no replica, such as that to an invalid request.
+func TestPausedMemberSendsNoError(t *testing.T) {
+	testSteps(t, "eventual", "W1!unreachable", func(s *script) {
+		s.process("n3", cluster.Paused)
+		s.post("A", "n3", check.Write, "/v1/unknown", "")
+		s.sleep(time.Minute)
+		s.process("n3", cluster.Killed)
+		s.process("n3", cluster.Running)
+	})
+}
+
 // Bounded staleness relies on the member's clock.
 func TestSlowClock(t *testing.T) {
 	for speed, want := range map[float64]string{1: "R1=open R2=shut", 0.25: "R1=open R2=open linearizable:W1>R2 bounded:W1>R2"} {

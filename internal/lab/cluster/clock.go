@@ -27,12 +27,13 @@ func (k *clock) setSpeed(speed float64) {
 	k.speed = speed
 }
 
-// now blocks while the member is paused. The replica reads its clock before every step and every read, so this freezes it.
+// now blocks while the member doesn't run. The replica reads its clock before every step and every
+// read, so this freezes it.
 func (p *process) now() (now replica.Clock) {
 	p.c.await(p.ctx, func() bool {
 		d := p.clock.read()
 		now = replica.Clock{Wall: op.Time(p.clock.start.Add(d).UnixMilli()), Mono: uint64(d.Milliseconds()) + 1}
-		return p.state.Process != Paused
+		return p.runs()
 	})
 	return now
 }

@@ -22,7 +22,7 @@ var Names = []string{"n1", "n2", "n3"}
 // The values of Faults.Link.
 const (
 	Joined    = "joined"
-	Slow      = "slow" // log entries to and from the member take SlowDelay; heartbeats use another stream
+	Slow      = "slow" // log entries to and from the member take SlowDelay; other messages don't
 	NoSend    = "no_send"
 	NoReceive = "no_receive"
 	Cut       = "cut"

@@ -126,13 +126,15 @@ func (l *links) deliver(queue <-chan queued) {
 	}
 }
 
-// delay returns how much longer a message is on its way.
+// delay returns how much longer a message is on its way. A slow link delays only log entries. The
+// leader would refuse a forwarded write that is so much later than the heartbeats, because its
+// client may have given up.
 func (l *links) delay(q queued) time.Duration {
 	c := l.p.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch slow := l.p.state.Link == Slow || c.nodes[q.To].state.Link == Slow; {
-	case !slow || q.frame.Urgent:
+	case !slow || q.frame.Urgent || q.frame.Kind != core.FrameRaft:
 		return l.p.latency - time.Since(q.Sent)
 	case c.held:
 		return SlowDelay

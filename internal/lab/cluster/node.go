@@ -45,6 +45,9 @@ type process struct {
 	applied        chan struct{}
 }
 
+// runs needs the cluster's mutex.
+func (n *node) runs() bool { return n.state.Process == Running }
+
 func (n *node) set(f Faults) (before Faults) {
 	n.c.change(func() {
 		s := &n.state

@@ -21,7 +21,22 @@ func (c *Cluster) Serve(member string, conn net.Conn) error {
 		conn.Close()
 		return errDown
 	}
-	return p.clients.hand(conn)
+	return p.clients.hand(clientConn{conn, p})
+}
+
+// clientConn sends only while its member runs. Stopping the clock isn't enough: some responses need
+// no clock, and a killed member's goroutines run on until they notice the end of their context.
+type clientConn struct {
+	net.Conn
+	p *process
+}
+
+func (c clientConn) Write(b []byte) (int, error) {
+	p := c.p
+	if p.c.await(p.ctx, p.runs) != nil || p.ctx.Err() != nil {
+		return 0, errDown
+	}
+	return c.Conn.Write(b)
 }
 
 // Dial returns a connection to the HTTP API of a member, in memory.
