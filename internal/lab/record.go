@@ -41,7 +41,7 @@ type Event struct {
 	Text    string     `json:"text,omitempty"`
 	Command string     `json:"command,omitempty"` // does the same in a shell
 	Headers []string   `json:"headers,omitempty"`
-	By      []string   `json:"by,omitempty"` // the two operations of a violation
+	By      []string   `json:"by,omitempty"` // the pair of a violation, then the further reads that it needs
 
 	Role string `json:"role,omitempty"`
 	cluster.Faults
@@ -169,7 +169,7 @@ func (r *record) judge() {
 		switch v := cmp.Or(g.check(r.ops), &check.Violation{Kept: true}); {
 		case !v.Kept:
 			r.broken[g.ID] = true
-			r.append(Event{Type: "violation", Model: g.ID, By: []string{v.First.ID, v.Second.ID}, Text: v.Why})
+			r.append(Event{Type: "violation", Model: g.ID, By: v.IDs(), Text: v.Why})
 		case v.Why != r.remarks[g.ID]:
 			r.remarks[g.ID] = v.Why
 			r.append(Event{Type: "remark", Model: g.ID, Text: v.Why})

@@ -204,7 +204,7 @@ func TestOtherOrderExplains(t *testing.T) {
 		s.link("n3", cluster.Joined)
 	}
 	testSteps(t, "eventual", "R1=a linearizable:W2>R1", stale)
-	testSteps(t, "eventual", "R1=a R2=b linearizable:W2>R1 sequential:W2>R1", func(s *script) {
+	testSteps(t, "eventual", "R1=a R2=b linearizable:W2>R1 sequential:W2>R1>R2", func(s *script) {
 		stale(s)
 		s.must(s.read("A", "n1"))
 	})

@@ -3,7 +3,8 @@
 // A consistency model is kept if the operations can be put in an order that the model allows, and in which each read returns
 // the value of the latest write. That needn't be the order of the cluster's log. Zxids only save the search in the common case,
 // and name the operations of a violation. If a model is kept only with the writes in another order
-// than the log's, the verdict has a remark that says so; see [Violation].
+// than the log's, the verdict has a remark that says so; see [Violation]. A violation names a stale
+// read, the operation that it contradicts, and the further reads that rule out every other order.
 //
 // Three models need one order of all operations, which keeps:
 //

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sort"
+	"strings"
 	"time"
 
 	"github.com/coord-kv/coord/op"
@@ -108,12 +109,44 @@ func judge(ops []*Operation, precedes order, explains func(*search, []step) bool
 		latest.Why += " This verdict assumes the order of the cluster's log: the run has too many other orders to try them all."
 		return latest
 	}
-	for _, v := range slices.Backward(stale) { // some of them may be harmless
-		if explains(s, ignoring(steps, func(read *Operation) bool { return read == v.Second })) {
-			return v
+	return cmp.Or(blame(steps, precedes, explains), latest)
+}
+
+// blame returns a violation with reads that break a model together, and of which none is harmless.
+// If there is a choice, it names the later reads.
+func blame(steps []step, precedes order, explains func(*search, []step) bool) *Violation {
+	s := &search{budget: budget}
+	var ops []*Operation // without the harmless reads
+	for _, x := range steps {
+		rest := ignoring(steps, func(read *Operation) bool { return read == x.Operation })
+		if x.reads() && !explains(s, rest) && s.budget >= 0 {
+			steps = rest
+		} else {
+			ops = append(ops, x.Operation)
 		}
 	}
-	return latest
+
+	stale := staleReads(ops, precedes)
+	if len(stale) == 0 {
+		return nil
+	}
+	v := stale[len(stale)-1]
+	if s.budget < 0 {
+		v.Why += " Further reads may be involved: the run has too many orders to try them all."
+		return v
+	}
+
+	var others []string
+	for _, o := range ops {
+		if o.Kind == Read && o != v.First && o != v.Second {
+			v.With = append(v.With, o)
+			others = append(others, fmt.Sprintf("%s (%s read %q)", o.ID, o.Client, o.Value))
+		}
+	}
+	if len(others) > 0 {
+		v.Why += " No order of the writes explains this together with " + strings.Join(others, " and ") + "."
+	}
+	return v
 }
 
 // otherOrder returns a remark if the steps, which keep a model, break it with their writes in the

@@ -58,14 +58,16 @@ func TestGuarantees(t *testing.T) {
 		"A write x 2; A read x 1":                         "",
 		"A write y 2; B write x 0 failed; A read x 1":     "",
 		"B write x 0 refused; A write y 2; C read x 1":    "lin:2>3",
-		"A read outside 2; B write y 3; C read outside 2": "lin:2>3",
+		"A read outside 2; B write y 3; C read outside 2": "lin:2>3>1",
 		"A write y 3; A read outside 2":                   "",
 		// Each client has an order, but they don't have the same one.
-		"A write a 2; B write b 3; B read a 2; A read b 3": "lin:2>3 seq:2>3",
+		"A write a 2; B write b 3; B read a 2; A read b 3": "lin:2>3 seq:2>3>4",
 		// B writes after it has read a, so C can't see b before a.
-		"A write a 2; B read a 2; B write b 3; C read b 3; C read a 2": "causal:4>5 lin:3>5 seq:4>5 session:4>5",
+		"A write a 2; B read a 2; B write b 3; C read b 3; C read a 2": "causal:4>5>2 lin:3>5 seq:4>5>2 session:4>5>2",
 		// B has read a before it wrote, so a can't follow that write.
-		"A write a 2; B read a 2; B write b 3; B read a 2": "causal:3>4 lin:3>4 ryw:3>4 seq:3>4 session:3>4",
+		"A write a 2; B read a 2; B write b 3; B read a 2": "causal:3>4>2 lin:3>4 ryw:3>4>2 seq:3>4>2 session:3>4>2",
+		// Another order of the writes explains b and a, but not b again.
+		"A write a 2; B write b 3; C read b 3; C read a 2; C read b 3": "causal:3>4>5 lin:2>4 mono:3>4>5 seq:3>4>5 session:3>4>5",
 		// The last read is stale too, but harmless.
 		"A write a 2; A read x 1; B write b 3; B read a 2": "causal:1>2 lin:3>4 ryw:1>2 seq:1>2 session:1>2",
 
@@ -83,7 +85,7 @@ func TestGuarantees(t *testing.T) {
 		var broken []string
 		for name, g := range guarantees {
 			if v := g(operations(text)); v != nil && !v.Kept {
-				broken = append(broken, name+":"+v.First.ID+">"+v.Second.ID)
+				broken = append(broken, name+":"+strings.Join(v.IDs(), ">"))
 			}
 		}
 		slices.Sort(broken)
@@ -135,6 +137,30 @@ func TestRemarks(t *testing.T) {
 	}
 }
 
+func TestViolationExplainsFurtherReads(t *testing.T) {
+	const want = `C read "b" (zxid 3), and 1.0 s later C read "a" (zxid 2). ` +
+		`No order of the writes explains this together with 6 (C read "b").`
+
+	v := MonotonicReads(operations("A write a 2; B write b 3; C read b 3; C read a 2; A read a 2; C read b 3"))
+	if v == nil || v.Why != want {
+		t.Errorf("MonotonicReads returned %v, want %s", v, want)
+	}
+}
+
+// A search that gives up hasn't shown that a read is harmless, or that it is needed.
+func TestNoBlameWithoutProof(t *testing.T) {
+	ops := operations("A write a 2; B write b 3; C read b 3; C read a 2; C read b 3")
+	v := blame(stepsOf(ops, programOrder), programOrder, givesUp)
+	if v == nil || len(v.With) > 0 || !strings.Contains(v.Why, "Further reads may be involved") {
+		t.Errorf("blame returned %v, want a pair and a note on further reads", v)
+	}
+}
+
+func givesUp(s *search, _ []step) bool {
+	s.budget = -1
+	return false
+}
+
 func TestRemarkNamesOutsideWrite(t *testing.T) {
 	const want = "such as curl's write (zxid 3) before 1 (zxid 2)."
 
@@ -147,11 +173,6 @@ func TestRemarkNamesOutsideWrite(t *testing.T) {
 // A search that gives up hasn't shown that the cluster's order fails.
 func TestNoRemarkWithoutProof(t *testing.T) {
 	ops := operations("A write a 2; B write b 3; C read b 3; C read a 2")
-	givesUp := func(s *search, _ []step) bool {
-		s.budget = -1
-		return false
-	}
-
 	if v := otherOrder(stepsOf(ops, programOrder), givesUp); v != nil {
 		t.Errorf("otherOrder returned %v, want nil", v)
 	}

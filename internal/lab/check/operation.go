@@ -55,8 +55,18 @@ func (o *Operation) before(next *Operation) bool {
 // order of the writes breaks the guarantee, and Why is a remark on the verdict "kept".
 type Violation struct {
 	First, Second *Operation
+	With          []*Operation // further reads without which the pair would keep the guarantee
 	Why           string
 	Kept          bool // the guarantee holds if the write First counts before the write Second
+}
+
+// IDs returns the IDs of First, Second and With.
+func (v *Violation) IDs() []string {
+	ids := []string{v.First.ID, v.Second.ID}
+	for _, o := range v.With {
+		ids = append(ids, o.ID)
+	}
+	return ids
 }
 
 // Guarantee returns a violation in a list of operations, or nil. The list must begin with the Initial value, and be in the

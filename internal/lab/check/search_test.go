@@ -167,6 +167,42 @@ func TestAgainstBruteForce(t *testing.T) {
 	}
 }
 
+// By the definitions, the reads that a violation names break the model without any other read, and
+// keep it without one of the further reads.
+func TestBlameAgainstBruteForce(t *testing.T) {
+	testenv.Long(t)
+	further := 0
+	for seed := range uint64(5000) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		ops := randomHistory(rng, 6+rng.IntN(4), []int{2, 3, 1000}[rng.IntN(3)], 2)
+		keeps := func(name string, reads []*Operation) bool {
+			harmless := func(o *Operation) bool { return o.Kind == Read && !slices.Contains(reads, o) }
+			return definitions(slices.DeleteFunc(slices.Clone(ops), harmless)).verdicts(testBound)[name]
+		}
+
+		for _, name := range []string{"lin", "bounded", "seq", "causal", "session", "ryw", "mono"} {
+			v := guarantees[name](ops)
+			if v == nil || v.Kept {
+				continue
+			}
+			named := append([]*Operation{v.First, v.Second}, v.With...)
+			if keeps(name, named) {
+				t.Fatalf("seed %d: the named reads keep %s: %s%s", seed, name, v.Why, describe(ops))
+			}
+			for i := 2; i < len(named); i++ {
+				further++
+				if !keeps(name, slices.Delete(slices.Clone(named), i, i+1)) {
+					t.Fatalf("seed %d: %s names a harmless read: %s%s", seed, name, v.Why, describe(ops))
+				}
+			}
+		}
+	}
+
+	if further == 0 {
+		t.Error("no violation has a further read")
+	}
+}
+
 // If all writes have a response, a kept model has a remark exactly if the definition finds no
 // sequence with the writes in the order of their zxids.
 func TestRemarksAgainstBruteForce(t *testing.T) {

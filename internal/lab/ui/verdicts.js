@@ -9,7 +9,14 @@ import { Code, Icon } from './parts.js'
 /** @param {Event[]} events @param {string} model */
 function verdict(events, model) {
   const by = violation(events, model)?.by
-  if (by) return html`<span class="verdict bad"><${Icon} d="M2 2l8 8m0-8l-8 8" /><b>Not given</b> <span class="note">${by.join(' → ')}</span></span>`
+  if (by) {
+    const [first, second, ...further] = by
+    return html`
+      <span class="verdict bad">
+        <${Icon} d="M2 2l8 8m0-8l-8 8" /><b>Not given</b> <span class="note">${first} → ${second}</span>
+        ${further.length > 0 && html`<span class="note"> with ${further.join(', ')}</span>`}
+      </span>`
+  }
   return ofType(events, 'answer').length ? html`<span class="verdict dim"><${Icon} d="M1.5 6.5l3 3 6-7" />Kept</span>` : '–'
 }
 
