@@ -331,6 +331,18 @@ func TestPausedMemberSendsNoError(t *testing.T) {
 	})
 }
 
+// The age that a violation of the bound shows is above the bound, also after rounding.
+func TestAgeExceedsBound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := find("", "only-eventually", scenarios, func(s *scenario) string { return s.ID })
+		r := played(t, s, s.Variants[0], s.steps)
+		e := await(t, r, func(e Event) bool { return e.Type == "violation" && e.Model == "bounded" })
+		if !strings.Contains(e.Text, "2.5 s later") {
+			t.Errorf("the violation is %q, want one with 2.5 s", e.Text)
+		}
+	})
+}
+
 // Bounded staleness relies on the member's clock.
 func TestSlowClock(t *testing.T) {
 	for speed, want := range map[float64]string{1: "R1=open R2=shut", 0.25: "R1=open R2=open linearizable:W1>R2 bounded:W1>R2"} {

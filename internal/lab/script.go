@@ -57,6 +57,9 @@ func (s *script) sleep(d time.Duration) {
 	s.check(nil)
 }
 
+// outlastBound makes the next step begin so long after the bound that a rounded age shows it too.
+func (s *script) outlastBound() { s.sleep(bound + 500*time.Millisecond - s.pace) }
+
 // step begins a step. It has one text, or a text for each variant.
 func (s *script) step(texts ...string) {
 	if s.begun {

@@ -20,7 +20,7 @@ func staleRead(s *script) {
 		"B reads at n3 and gets “open”. The zxid of B is older than the write, so n3 may answer.",
 		"B reads at n3. n3 can't reach the leader, so B waits.")
 	s.read("B", "n3")
-	s.sleep(bound - s.pace) // the next read is beyond the bound; a longer wait changes nothing
+	s.outlastBound()
 	s.step("A reads at n3 too, and doesn't see its own write.",
 		"A reads at n3 with the zxid of its write. n3 is behind that zxid, so A waits.",
 		"A waits too. Without a majority there is no response.")
@@ -123,7 +123,7 @@ func onlyEventually(s *script) {
 	s.link("n3", cluster.Cut)
 	s.must(s.write("A", "n1", "12"))
 	s.readAll("B", "n1")
-	s.sleep(bound - s.pace) // with the pause before the next step, the bound has passed
+	s.outlastBound()
 	s.step("Seconds later, B reads 10 at n3. Nothing limits the age of a response, or keeps it from going back.",
 		"Seconds later, B reads at n3. n3 can't confirm that its state is less than 2 s old, so B waits.")
 	s.read("B", "n3")
