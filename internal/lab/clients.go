@@ -20,6 +20,13 @@ type client struct {
 func (c *client) seen() op.Zxid   { return max(c.wrote, c.read) }
 func (c *client) causes() op.Zxid { return max(c.seen(), c.told) }
 
+// busyError refuses an operation because its client has another one in progress.
+type busyError struct{ client, operation string }
+
+func (e busyError) Error() string {
+	return fmt.Sprintf("client %s still waits for the response to %s; use another client, or repair the fault", e.client, e.operation)
+}
+
 // call is an operation that has begun.
 type call struct {
 	answer                // valid after done
@@ -36,7 +43,7 @@ func (r *run) open(e Event) (*check.Operation, error) {
 	c := r.clients[e.Client]
 	switch {
 	case c.busy != "":
-		return nil, fmt.Errorf("client %s still waits for the response to %s; use another client, or repair the fault", e.Client, c.busy)
+		return nil, busyError{e.Client, c.busy}
 	case len(r.events) == maxEvents:
 		return nil, errFull
 	}

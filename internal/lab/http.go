@@ -56,10 +56,14 @@ func reply(w http.ResponseWriter, status int, body any) {
 }
 
 func fail(w http.ResponseWriter, status int, err error) {
-	reply(w, status, map[string]string{"detail": err.Error()})
+	body := map[string]string{"detail": err.Error()}
+	if busy, ok := errors.AsType[busyError](err); ok {
+		body["waitsFor"] = busy.operation
+	}
+	reply(w, status, body)
 }
 
-// change returns the handler of a request that changes the lab. Its response is the run without events.
+// change returns the handler of a request that changes the lab. Its response is the run.
 func change[In any](l *Lab, do func(*http.Request, In) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var in In
@@ -81,7 +85,7 @@ func change[In any](l *Lab, do func(*http.Request, In) error) http.HandlerFunc {
 		case err != nil:
 			fail(w, http.StatusConflict, err)
 		default:
-			reply(w, http.StatusOK, l.describe(l.current.Load(), maxEvents))
+			reply(w, http.StatusOK, l.describe(l.current.Load(), 0))
 		}
 	}
 }

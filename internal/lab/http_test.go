@@ -62,7 +62,7 @@ func TestRequests(t *testing.T) {
 	expect(t, l, `PUT /members/N3 {"process":"paused"}`, 200, "")
 	expect(t, l, "GET /run", 200, "The scenario has stopped here")
 	expect(t, l, `POST /clients/A {"op":"read","member":"n3","level":"eventual"}`, 200, "")
-	expect(t, l, `POST /clients/A {"op":"read","member":"n1"}`, 409, "still waits for the response to R1")
+	expect(t, l, `POST /clients/A {"op":"read","member":"n1"}`, 409, `response to R1; use another client, or repair the fault","waitsFor":"R1"`)
 	for range maxEvents {
 		l.current.Load().add(Event{Type: "step"})
 	}

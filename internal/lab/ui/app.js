@@ -24,16 +24,17 @@ const Title = ({ run: { scenario, variant }, onVariant }) => html`
   </div>`
 
 function Live() {
-  const { scenarios, run, send, problem } = useLab()
-  const [starting, setStarting] = useState(false)
+  const { scenarios, run, send, problem, forgetRefusal } = useLab()
+  const [starts, setStarts] = useState(0) // in progress
+  const starting = starts > 0
   const [seed, setSeed] = useState('1')
   useEffect(() => setSeed(`${run?.seed ?? 1}`), [run?.id])
   const current = run?.scenario.id
 
   async function start(scenario = '', variant = '') {
-    setStarting(true)
+    setStarts((n) => n + 1)
     await send('POST', 'run', { scenario, variant, seed: +seed >>> 0 })
-    setStarting(false)
+    setStarts((n) => n - 1)
   }
   /** @param {SubmitEvent} e */
   function again(e) {
@@ -66,7 +67,7 @@ function Live() {
         <${ThemeButton} />
         <${Select} label="Scenario" options=${named(scenarios)} value=${current} onChange=${start} />
       </header>
-      <main class="page" aria-busy=${starting}>
+      <main class="page" aria-busy=${starting} onInput=${forgetRefusal}>
         ${problem && html`<p class="problem" role="alert">${problem}</p>`}
         ${run
           ? html`

@@ -16,7 +16,7 @@ export function Code({ text }) {
     </div>`
 }
 
-/** @typedef {{label: string, options: string[][], value?: string, disabled?: boolean, onChange: (value: string) => void}} Choice */
+/** @typedef {{label: string, options: string[][], value?: string, disabled?: boolean, onChange: (value: string) => unknown}} Choice */
 
 /** @param {Choice} props */
 export const Segments = ({ label, options, value, disabled, onChange }) => html`
@@ -24,11 +24,25 @@ export const Segments = ({ label, options, value, disabled, onChange }) => html`
     ${options.map(([id, name]) => html`<button aria-pressed=${id === value} disabled=${disabled} onClick=${() => onChange(id)}>${name}</button>`)}
   </div>`
 
-/** @param {Choice} props */
-export const Select = ({ label, options, value, onChange }) => html`
-  <select aria-label=${label} value=${value} onChange=${(/** @type {{target: HTMLSelectElement}} */ e) => onChange(e.target.value)}>
-    ${options.map(([id, name]) => html`<option value=${id}>${name ?? id}</option>`)}
-  </select>`
+/**
+ * Shows the user's choice until onChange has finished. Otherwise the list would return to the old
+ * value meanwhile, and the next arrow key would go on from there.
+ * @param {Choice} props
+ */
+export function Select({ label, options, value, onChange }) {
+  const [pending, setPending] = useState(/** @type {{value: string} | null} */ (null))
+  /** @param {{target: HTMLSelectElement}} e */
+  async function change(e) {
+    const choice = { value: e.target.value }
+    setPending(choice)
+    await onChange(choice.value)
+    setPending((latest) => (latest === choice ? null : latest))
+  }
+  return html`
+    <select aria-label=${label} value=${pending?.value ?? value} onChange=${change}>
+      ${options.map(([id, name]) => html`<option value=${id}>${name ?? id}</option>`)}
+    </select>`
+}
 
 /** @param {{id: string, name: string}[]} list */
 export const named = (list) => list.map((x) => [x.id, x.name])

@@ -48,5 +48,5 @@ export interface Run {
   events: Event[]
 }
 
-/** Sends a change to the lab. */
+/** Sends a change to the lab, and resolves once the page has its result. */
 export type Send = (method: string, path: string, body: object) => Promise<void>
