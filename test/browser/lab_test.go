@@ -19,15 +19,68 @@ import (
 
 var labUpdate = flag.Bool("update-diagrams", false, "write the diagrams of docs/consistency.md")
 
-// labOpen opens a new lab, below a path as in the console.
-func labOpen(t *testing.T) (*page, *httptest.Server) {
+// labServe starts a lab, below a path as in the console. If it isn't nil, before precedes each request.
+func labServe(t *testing.T, before func(*http.Request)) *httptest.Server {
 	l := lab.New()
 	if *screenshots == "" && !*updatePictures {
 		l.Pace = 0
 	}
-	server := httptest.NewServer(http.StripPrefix("/ui/lab", l))
+	server := httptest.NewServer(http.StripPrefix("/ui/lab", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if before != nil {
+			before(r)
+		}
+		l.ServeHTTP(w, r)
+	})))
 	t.Cleanup(func() { l.Close(); server.Close() })
+	return server
+}
+
+// labOpen opens a new lab.
+func labOpen(t *testing.T) (*page, *httptest.Server) {
+	server := labServe(t, nil)
 	return open(t, server.URL+"/ui/lab/"), server
+}
+
+// labStart starts a scenario from outside of the page.
+func labStart(t *testing.T, server *httptest.Server, scenario, variant string) {
+	t.Helper()
+	body := fmt.Sprintf(`{"scenario":%q,"variant":%q,"seed":1}`, scenario, variant)
+	resp, err := http.Post(server.URL+"/ui/lab/run", "application/json", strings.NewReader(body))
+	if err != nil || resp.StatusCode != http.StatusOK {
+		t.Fatalf("POST /run %s: %v, %v", body, resp, err)
+	}
+	resp.Body.Close()
+}
+
+// labFree opens a new lab with the free run.
+func labFree(t *testing.T, before func(*http.Request)) (*page, *httptest.Server) {
+	server := labServe(t, before)
+	labStart(t, server, "free", "")
+	p := open(t, server.URL+"/ui/lab/")
+	labEnd(p, "Change a link")
+	return p, server
+}
+
+// labSend begins an operation. Only a write uses the value.
+func labSend(p *page, client, operation, member, value string) {
+	p.t.Helper()
+	labSelect(p, "Client", client)
+	labSelect(p, "Operation", operation)
+	labSelect(p, "Member", member)
+	if operation == "write" {
+		p.fill("[aria-label=Value]", value)
+	}
+	p.click("button", "Send")
+}
+
+// labLook checks the page, and takes its pictures, on a phone and on a laptop.
+func labLook(p *page, name string) {
+	p.t.Helper()
+	for _, width := range []int64{400, 1280} {
+		p.resize(width, 1500)
+		p.accessible()
+		p.screenshot(fmt.Sprint(name, "-", width))
+	}
 }
 
 // labEnd waits until a scenario has ended with this text.
@@ -170,22 +223,12 @@ func TestLabByHandAndSaved(t *testing.T) {
 func TestLabOtherOrder(t *testing.T) {
 	const remark = "Only if the writes count in another order, such as W2 (zxid 3) before W1 (zxid 2)."
 
-	p, _ := labOpen(t)
-	p.see("h1", "Stale read")
-	p.click(".rail button", "Free run")
-	labEnd(p, "Change a link")
+	p, _ := labFree(t, nil)
 
 	// The script of the run has a comment for each response.
 	send := func(client, operation, member, value, answered string) {
 		t.Helper()
-		labSelect(p, "Client", client)
-		labSelect(p, "Operation", operation)
-		labSelect(p, "Member", member)
-		if operation == "write" {
-			p.fill("[aria-label=Value]", value)
-		}
-
-		p.click("button", "Send")
+		labSend(p, client, operation, member, value)
 		p.see(".text pre", "# "+answered+": "+value)
 	}
 
@@ -217,8 +260,15 @@ func TestLabOtherOrder(t *testing.T) {
 
 	// No order explains b, a and b again, so the violation replaces the remark.
 	send("C", "read", "n1", "b", "R3")
-	p.see("[data-model=monotonic-reads] .verdict", "Not given")
+	p.see("[data-model=monotonic-reads] .verdict", "Not given R1 → R2 with R3")
+	p.click(".verdicts button", "Monotonic reads")
+	p.see(".detail", `No order of the writes explains this together with R3 (C read "b").`)
+	for _, read := range []string{"R1", "R2", "R3"} {
+		p.see(".op.marked", read)
+	}
 	p.gone(".remark", "")
+	p.theme("light")
+	labLook(p, "lab-three-reads")
 }
 
 // The diagrams in the docs are what the page's code draws for recorded runs.
