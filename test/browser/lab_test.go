@@ -19,7 +19,8 @@ import (
 
 var labUpdate = flag.Bool("update-diagrams", false, "write the diagrams of docs/consistency.md")
 
-// labServe starts a lab, below a path as in the console. If it isn't nil, before precedes each request.
+// labServe starts a lab, below a path as in the console. It calls before, which may be nil, for
+// each request.
 func labServe(t *testing.T, before func(*http.Request)) *httptest.Server {
 	l := lab.New()
 	if *screenshots == "" && !*updatePictures {

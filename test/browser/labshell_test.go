@@ -43,7 +43,7 @@ func TestLabSameByHand(t *testing.T) {
 	}
 }
 
-// keepResponses wraps curl. It writes each response to a file whose name sorts by the command's line.
+// keepResponses wraps curl. Each response goes to a file whose name sorts by the command's line.
 const keepResponses = `set -e; curl() { command curl -sS "$@" >"response$((1000 + BASH_LINENO))"; }` + "\n"
 
 var responseComment = regexp.MustCompile(`(?m)^# (\w+): (.*)$`)

@@ -32,8 +32,8 @@ export function colour(events, zxid) {
 export const duration = (ms = 0) => (ms >= 999.5 ? `${(ms / 1000).toFixed(1)} s` : `${ms.toFixed(ms && ms < 9.95 ? 1 : 0)} ms`)
 
 /**
- * Reports whether a member has a fault whose effect grows with time, as its state ages or the others
- * elect a leader. A slow link is none: waiting lets its entries arrive.
+ * Reports whether a member has a fault whose effect grows with time, as its state ages or the
+ * others elect a leader. A slow link is none: waiting lets its entries arrive.
  * @param {Event[]} events
  */
 const hasLastingFault = (events) =>
@@ -50,7 +50,7 @@ export function script({ events, scenario, seed }, lab) {
   let skipped = 0 // the pauses during a fault that the script hasn't made
   for (const e of events) {
     if (e.command) {
-      // The script repeats long pauses. Short ones matter only to a bounded read, where they add up.
+      // The script repeats long pauses. Short ones add up, which a bounded read notices.
       const pause = e.t - last
       skipped = hasLastingFault(events.slice(0, e.n - 1)) ? skipped + pause : 0
       if (skipped > 2000 && (pause > 2000 || e.model === 'bounded')) {

@@ -16,7 +16,8 @@ export function Code({ text }) {
     </div>`
 }
 
-/** @typedef {{label: string, options: string[][], value?: string, disabled?: boolean, onChange: (value: string) => unknown}} Choice */
+/** @typedef {{label: string, options: string[][], value?: string, disabled?: boolean,
+ *   onChange: (value: string) => unknown}} Choice */
 
 /** @param {Choice} props */
 export const Segments = ({ label, options, value, disabled, onChange }) => html`

@@ -28,7 +28,7 @@ export function useLab() {
   async function follow() {
     const list = await ask('GET', 'scenarios')
     setScenarios(list)
-    // The first request asks for the whole run, because waiting for an event would prolong an error.
+    // The first request asks for the whole run: waiting for an event would prolong an error.
     for (let first = true; ; first = false) {
       const old = known.current
       const query = old && !first ? `?id=${old.id}&after=${old.events.length}` : ''
