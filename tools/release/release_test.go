@@ -220,7 +220,7 @@ func imageFiles(t *testing.T, files contents) contents {
 func testLicenses(t *testing.T, files, archive contents) {
 	text := archive[licenses.File]
 	want := []string{
-		"\nGo " + pinnedGo() + "\n", "\npreact 11.", "Jason Miller", "\nhtm 3.", "Gorilla WebSocket Authors", "Mozilla Public License",
+		"\nGo " + pinnedGo() + "\n", "\npreact 11.", "Jason Miller", "\nhtm 3.", "\ndiff 10.", "Gorilla WebSocket Authors", "Mozilla Public License",
 		"--- NOTICE\n\nPrometheus instrumentation library", "--- internal/github.com/golang/gddo/LICENSE",
 	}
 	for _, module := range must(buildinfo.Read(bytes.NewReader(archive["bin/coord"]))).Deps {
@@ -268,7 +268,7 @@ func testSBOM(t *testing.T, sbom, binary []byte) {
 		t.Errorf("the SBOM lists\n%q\nbut the binary has\n%q", urls, want)
 	}
 	for name, want := range map[string]string{
-		"github.com/coord-kv/coord": "Apache-2.0", "stdlib": "BSD-3-Clause", "preact": "MIT", "htm": "Apache-2.0",
+		"github.com/coord-kv/coord": "Apache-2.0", "stdlib": "BSD-3-Clause", "preact": "MIT", "htm": "Apache-2.0", "diff": "BSD-3-Clause",
 		"github.com/hashicorp/go-uuid": "MPL-2.0", "github.com/prometheus/client_golang": "Apache-2.0 AND BSD-3-Clause",
 	} {
 		if licenseOf[name] != want {

@@ -1,5 +1,6 @@
 // Shows how values change: by lines, and within the changed lines by words.
 import { html, useMemo, useState } from './shared/preact.js'
+import { asHex, bytesOf } from './data.js'
 import { count, plural } from './format.js'
 import { KeyName } from './parts.js'
 import { common, compare } from './words.js'
@@ -37,6 +38,20 @@ const row = (tag, number, parts) => html`
   <${tag} class="numbered" data-line=${number || ''} data-sign=${signs[tag]}>${marked(parts)}<//>`
 
 /**
+ * Stands for equal lines. Each click shows as many as a first page has.
+ * @param {{lines: string[], start: number, end: number}} props
+ */
+function EqualLines({ lines, start, end }) {
+  const [open, setOpen] = useState(0)
+  const shown = lines.slice(start, Math.min(start + open, end))
+  const rest = end - start - shown.length
+  return html`${shown.map((line, i) => row('div', start + i + 1, [line]))}
+    ${rest > 0 && html`<p class="numbered">
+      <button type="button" class="link" onClick=${() => setOpen(open + firstRows)}>${plural(rest, 'equal line')}</button>
+    </p>`}`
+}
+
+/**
  * Returns the lines from start on, up to the next one that both values have.
  * @type {(lines: string[], same: boolean[], start: number) => string[]}
  */
@@ -62,7 +77,7 @@ function* rowsOf({ key, from, to }) {
     const skipped = equal - leading - trailing
     for (let n = 0; n < equal; n++) {
       if (skipped < 2 || n < leading || n >= equal - trailing) yield row('div', j + n + 1, [b[j + n]])
-      else if (n === leading) yield html`<p class="numbered"><i>${plural(skipped, 'equal line')}</i></p>`
+      else if (n === leading) yield html`<${EqualLines} lines=${b} start=${j + n} end=${j + n + skipped} />`
     }
     i += equal
     j += equal
@@ -90,17 +105,28 @@ function someRows(/** @type {Difference[]} */ changes, limit = 0) {
 
 /**
  * A change without a key has no heading.
- * @param {{of: Difference[]}} props
+ * @param {{of: Difference[], label?: string}} props
  */
-export function Differences({ of: changes }) {
+export function Differences({ of: changes, label = 'Differences' }) {
   const [limit, setLimit] = useState(firstRows)
   const inputs = [limit, ...changes.flatMap(c => [c.key, c.from, c.to])]
   const { rows, more } = useMemo(() => someRows(changes, limit), inputs)
 
-  return html`<div class="diff m" tabindex="0" role="group" aria-label="Differences">
+  return html`<div class="diff m" tabindex="0" role="group" aria-label=${label}>
     ${rows.length ? rows : html`<p>No value differs.</p>`}
-    ${more && html`<p>
-      <button type="button" class="link" onClick=${() => setLimit(2 * limit)}>Show more changes</button>
-    </p>`}
-  </div>`
+  </div>
+  ${more && html`<p class="pager">
+    <button type="button" class="link" onClick=${() => setLimit(2 * limit)}>Show more changes</button>
+  </p>`}`
 }
+
+/**
+ * Compares the data of two nodes, as hex unless both are text. Equal data shows nothing.
+ * @param {{from?: NodeValue, to?: NodeValue}} props
+ */
+export const DataDifference = ({ from = {}, to = {} }) => useMemo(() => {
+  const binary = from.data_base64 || to.data_base64
+  const [a, b] = [from, to].map(value => (binary ? asHex(bytesOf(value)) : value.data) || null)
+  return a !== b && html`${binary && html`<p class="note">Not text, so shown as hex.</p>`}
+    <${Differences} of=${[{ key: '', from: a, to: b }]} />`
+}, [from.data, from.data_base64, to.data, to.data_base64])

@@ -4,11 +4,11 @@ import { coord } from '../cli.js'
 import { golang } from '../commands.js'
 import { asText, editable, tokensOf } from '../data.js'
 import { announce } from '../dialogs.js'
+import { Differences } from '../difference.js'
 import { nodeURL } from '../live.js'
 import { Action, Failure, Finding, Flag } from '../parts.js'
 import { failure, send } from '../socket.js'
 import { addDrafts } from '../unsaved.js'
-import { compare } from '../words.js'
 import { commitValue, isValue } from './values.js'
 
 // A browser needs seconds to lay out a mebibyte of text.
@@ -30,30 +30,39 @@ export const saving = ({ path, stat }) => ({
 })
 
 /**
- * Numbered lines. With other, it begins near the first difference, and marks that line and all lines that other lacks. In
- * these, it marks the words that differ.
- * @param {{label: string, text: string, other?: string}} props
+ * Numbered lines.
+ * @param {{label: string, text: string}} props
  */
-export const Code = ({ label, text, other = text }) => useMemo(() => {
-  const [lines, others] = [text.split('\n'), other.split('\n')]
-  const differs = (lines.length > others.length ? lines : others).findIndex((_, i) => lines[i] !== others[i])
-  const start = Math.max(0, differs - 10)
-  /** @type {(own: string[], theirs: string[]) => {shown: string, marked: boolean[], changed: string}} */
-  function part(own, theirs) {
-    const known = new Set(theirs)
-    const shown = own.slice(start, start + maxLines).join('\n').slice(0, maxCharacters)
-    const marked = own.slice(start, start + maxLines).map((line, i) => !known.has(line) || (start + i === differs && own.length >= theirs.length))
-    return { shown, marked, changed: shown.split('\n').filter((_, i) => marked[i]).join('\n') }
-  }
-  const { shown, marked, changed } = part(lines, others)
-  const [words] = compare(changed, changed && part(others, lines).changed)
-  const nextMarked = () => html`<mark>${words.shift()?.map((word, i) => (i % 2 ? html`<strong>${word}</strong>` : word))}</mark>`
+export const Code = ({ label, text }) => useMemo(() => {
+  const shown = text.split('\n', maxLines).join('\n').slice(0, maxCharacters)
   return html`
-    <div class="code m" tabindex="0" role="group" aria-label=${label} style=${{ counterReset: `line ${start}` }}>
-      ${shown.split('\n').map((line, i) => (marked[i] ? nextMarked() : html`<div>${line}</div>`))}
+    <div class="code m" tabindex="0" role="group" aria-label=${label}>
+      ${shown.split('\n').map(line => html`<div>${line}</div>`)}
     </div>
     ${shown.length < text.length && html`<p class="note pager">Only a part of the data is shown.</p>`}`
-}, [text, other])
+}, [text])
+
+/**
+ * Their changes have their own list, because among many of the user's they would be overlooked.
+ * @param {{base: TreeNode, theirs: TreeNode, text: string, versioned: boolean}} props
+ */
+function Conflict({ base, theirs, text, versioned }) {
+  const [from, to] = useMemo(() => [editable(base).text, editable(theirs).text], [theirs])
+
+  // The editor's text hides line endings, and the spaces in a line of JSON.
+  const hidden = from === to && base.data !== theirs.data
+  const change = hidden ? { from: base.data, to: theirs.data } : { from, to }
+  return html`<div class="conflict">
+    <div>
+      <h2>Their changes${!versioned && `, up to version ${theirs.stat.version}`}</h2>
+      <${Differences} label="Their changes" of=${[change]} />
+    </div>
+    <div>
+      <h2>What your save would change</h2>
+      <${Differences} label="Your save" of=${[{ from: to, to: text }]} />
+    </div>
+  </div>`
+}
 
 /**
  * Says how the text of an editor will be saved, or what is wrong with it.
@@ -80,6 +89,8 @@ export function Editor({ path, node, app, onClose }) {
   const body = useMemo(() => (versioned ? asText(form.encode(text)) : form.encode(text)), [text, versioned])
   const area = useRef(document.body)
   useLayoutEffect(() => area.current.focus(), [])
+  const alert = useRef(document.body)
+  useLayoutEffect(() => void (theirs && alert.current.scrollIntoView()), [theirs])
 
   function onInput(/** @type {Typing} */ e) {
     setText(e.currentTarget.value)
@@ -102,18 +113,14 @@ export function Editor({ path, node, app, onClose }) {
     close()
   }
 
-  const theirText = useMemo(() => theirs && editable(theirs).text, [theirs])
   return html`
-    <div role="alert">
+    <div ref=${alert} role="alert">
       ${problem && html`<${Failure} problem=${problem} />`}
       ${theirs && html`<${Finding} kind="warn" title="Not saved: somebody else has changed this node">
         <p class="dim">${!versioned && `You began with version ${base.stat.version}. `}Add their changes to your text below, or discard yours.</p>
       <//>`}
     </div>
-    ${theirs && html`<div class="conflict">
-      <div><h2>Yours</h2><${Code} label="Yours" text=${text} other=${theirText} /></div>
-      <div><h2>In the cluster${!versioned && `, version ${theirs.stat.version}`}</h2><${Code} label="Theirs" text=${theirText} other=${text} /></div>
-    </div>`}
+    ${theirs && html`<${Conflict} ...${{ base, theirs, text, versioned }} />`}
     <textarea ref=${area} class="input m editor" aria-label=${form.hex ? 'Data as hex' : 'Data'} spellcheck=${false} value=${text} onInput=${onInput} />
     <div class="tools">
       ${versioned && html`<input class="input" name="comment" aria-label="Comment" placeholder="Comment" autocomplete="off"
