@@ -134,6 +134,8 @@ type Config struct {
 	ConfigVersion
 	Values map[string]string `json:"values"`
 	Next   op.Zxid           `json:"next" doc:"send this as since to wait for a change"`
+
+	LeftOut []string `json:"left_out,omitempty" doc:"keys that values lacks, because their nodes aren't UTF-8 text or have children"`
 }
 
 // ConfigHistory has the versions of a configuration, or those that have changed one key.
@@ -160,6 +162,8 @@ type ConfigDiff struct {
 
 	DirectKeys    []string `json:"direct_keys,omitempty" doc:"keys that were written directly before version to, and not by its author"`
 	DirectUnnamed bool     `json:"direct_unnamed,omitempty" doc:"version to may have such keys, but doesn't name them"`
+
+	LeftOut []string `json:"left_out,omitempty" doc:"keys that the current values lack, because their nodes aren't UTF-8 text or have children"`
 }
 
 // KeyChange has the values of a key in two versions.

@@ -35,6 +35,10 @@ type Config struct {
 	App string
 	Version
 	Values map[string]string
+
+	// LeftOut has the keys that Values lacks, because their nodes aren't UTF-8 text or have children.
+	// Only a direct write makes such a node.
+	LeftOut []string
 }
 
 // Difference is a key whose value differs between two configurations. nil means that the key has no value.
@@ -55,7 +59,7 @@ func version(v appconfig.Version) Version {
 }
 
 func configuration(app string, c appconfig.Config) Config {
-	return Config{App: app, Version: version(c.Version), Values: c.Values}
+	return Config{App: app, Version: version(c.Version), Values: c.Values, LeftOut: c.LeftOut}
 }
 
 // Get reads the current configuration of an application. If there is none, the result is empty and has version 0; that

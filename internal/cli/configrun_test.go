@@ -261,3 +261,18 @@ func TestConfigRunRollbackAdvice(t *testing.T) {
 		})
 	}
 }
+
+// TestConfigNamesKeyThatIsNotText: the other values are used, and a warning names the key.
+func TestConfigNamesKeyThatIsNotText(t *testing.T) {
+	testenv.NeedProcesses(t)
+	t.Setenv("COORD_ENDPOINTS", startMember(t))
+	execute(t.Context(), "", "config", "set", "shop", "limit=1", "logo=text")
+	execute(t.Context(), "\xff", "set", "/config/shop/logo", "-")
+
+	for _, line := range []string{"config get shop", "config get shop -o json", "config run shop -- true"} {
+		r := execute(t.Context(), "", strings.Fields(line)...)
+		if r.code != 0 || !strings.Contains(r.err, "WARNING: /config/shop/logo is left out") {
+			t.Errorf("%s: exit code %d and %q, want 0 and a warning", line, r.code, r.err)
+		}
+	}
+}

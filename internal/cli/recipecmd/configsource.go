@@ -76,10 +76,7 @@ func (s *configSource) watched(ctx context.Context, x *appConfig) *appConfig {
 
 // asAnswer returns c as readConfig would have returned it, but without headers.
 func (s *configSource) asAnswer(c appconfig.Config) *appConfig {
-	return &appConfig{
-		&coord.Answer{},
-		&spec.Config{ConfigVersion: handler.NewConfigVersion(s.app, c.Version), Values: c.Values, Next: c.Zxid},
-	}
+	return &appConfig{&coord.Answer{}, handler.NewConfig(s.app, c)}
 }
 
 func (s *configSource) stopWatching() {

@@ -18,6 +18,11 @@ func NewConfigVersion(app string, v appconfig.Version) spec.ConfigVersion {
 	}
 }
 
+// NewConfig describes the configuration of app.
+func NewConfig(app string, c appconfig.Config) *spec.Config {
+	return &spec.Config{ConfigVersion: NewConfigVersion(app, c.Version), Values: c.Values, Next: c.Zxid, LeftOut: c.LeftOut}
+}
+
 // ListConfigs answers spec.ListConfigs.
 func ListConfigs(ctx context.Context, x Request, _ *spec.None) (*spec.Apps, error) {
 	all, err := readableNames(x, appconfig.Dir, spec.Page{})
@@ -80,6 +85,7 @@ func DiffConfig(ctx context.Context, x Request, in *spec.AppVersions) (*spec.Con
 	out := &spec.ConfigDiff{
 		App: in.App, From: a.Number, To: b.Number, Changes: keyChanges(appconfig.Diff(a, b), in.Key),
 		Direct: len(keyChanges(direct, in.Key)) > 0, DirectUnnamed: a.Number < b.Number && inherited.Unnamed,
+		LeftOut: b.LeftOut,
 	}
 	for _, d := range out.Changes {
 		if a.Number < b.Number && slices.Contains(inherited.Keys, d.Key) && len(keyChanges(direct, &d.Key)) == 0 {

@@ -83,6 +83,8 @@ type Config struct {
 	Zxid   op.Zxid // of the state that was read
 	Node   op.Stat // the application's node; zero for an older version or if there is no node
 
+	LeftOut []string // the keys whose nodes aren't values, because they aren't UTF-8 or have children
+
 	changed   op.Zxid   // of the last commit, or of a later write to the nodes
 	hidden    string    // name of a child that the caller may not read; empty if there is none
 	inherited Inherited // only from At
@@ -162,9 +164,8 @@ func (s *Settings) Get(ctx context.Context, app string, o op.ReadOptions) (Confi
 // current is a configuration with information about its nodes.
 type current struct {
 	Config
-	keys   map[string]op.Cond // conditions that the values haven't changed
-	others map[string]bool    // children that aren't values
-	has    bool               // the history exists
+	keys map[string]op.Cond // conditions that the values haven't changed
+	has  bool               // the history exists
 }
 
 // read reads a configuration from one state. If there are so many other nodes that it doesn't fit into a response, the
@@ -185,7 +186,7 @@ func (s *Settings) read(ctx context.Context, dir string, o op.ReadOptions) (*cur
 
 // currentOf returns the configuration in an application's node and its children. There are no nodes if it doesn't exist.
 func currentOf(nodes []op.Node, at op.Zxid) *current {
-	c := &current{keys: make(map[string]op.Cond, len(nodes)), others: make(map[string]bool)}
+	c := &current{keys: make(map[string]op.Cond, len(nodes))}
 	c.Values, c.Zxid = make(map[string]string, len(nodes)), at
 	if len(nodes) == 0 {
 		return c
@@ -196,6 +197,7 @@ func currentOf(nodes []op.Node, at op.Zxid) *current {
 	for _, n := range nodes[1:] {
 		c.add(&n)
 	}
+	slices.Sort(c.LeftOut)
 	return c
 }
 
@@ -214,7 +216,7 @@ func (c *current) add(n *op.Node) {
 		c.Values[name] = string(n.Data)
 		c.keys[name] = op.Cond{Version: n.Stat.Version, Mzxid: n.Stat.Mzxid}
 	default:
-		c.others[name] = true
+		c.LeftOut = append(c.LeftOut, name)
 	}
 }
 

@@ -336,7 +336,7 @@ func (p *plan) change(x Change) *op.Error {
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(want)) {
-		if p.now.others[key] && want[key] != nil {
+		if _, leftOut := slices.BinarySearch(p.now.LeftOut, key); leftOut && want[key] != nil {
 			return &op.Error{
 				Code: op.NodeExists, Outcome: op.Refused, Path: op.Join(p.dir, key),
 				Detail: "a node with this name exists but isn't a value: it isn't text, or has children",

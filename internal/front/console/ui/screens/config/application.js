@@ -3,8 +3,9 @@ import { html, useLayoutEffect, useState } from '../../shared/preact.js'
 import { coord } from '../../cli.js'
 import { golang, useCommands } from '../../commands.js'
 import { Head } from '../../dialogs.js'
+import { count, plural } from '../../format.js'
 import { useLive, view } from '../../live.js'
-import { Missing } from '../../parts.js'
+import { Finding, Missing } from '../../parts.js'
 import { href } from '../../route.js'
 import { configURL, valueOf } from './commit.js'
 import { dropEdits, effectOf, isUnsaved, useDraft } from './draft.js'
@@ -12,6 +13,18 @@ import { Keys } from './keys.js'
 import { Versions, Written } from './versions.js'
 
 export const Unsaved = ({ app = '' }) => isUnsaved(app) && html`<span class="tag">unsaved</span>`
+
+const maxNamed = 20
+
+/** @param {{app: string, keys: string[]}} props */
+const LeftOut = ({ app, keys }) => html`
+  <${Finding} kind="warn" title="This configuration leaves out ${plural(keys.length, 'key')}">
+    <p>${keys.slice(0, maxNamed).map((key, i) => html`${i > 0 && ', '}
+      <a class="m" href=${href('tree', `/config/${app}/${key}`)}><bdi>${key}</bdi></a>`)}
+      ${keys.length > maxNamed && `, and ${count(keys.length - maxNamed)} more`}</p>
+    <p class="dim">A node that isn’t UTF-8 text, or has children, is no value. Programs don’t get it,
+      ${' '}and the history shows it as deleted. A save leaves it alone; change or delete it in the tree.</p>
+  <//>`
 
 export function Application({ app = '', history = false }) {
   /** @type {Live<Config>} */
@@ -36,6 +49,7 @@ export function Application({ app = '', history = false }) {
       ${!!config?.version && html`
         <span class="note cut right">Version ${config.version}, <${Written} of=${config} /></span>`}
     </nav>
+    ${config?.left_out && html`<${LeftOut} app=${app} keys=${config.left_out} />`}
     ${history ? html`<${Versions} app=${app} config=${config} />`
       : config ? html`<${Keys} ...${{ config, draft, filter, onFilter }} />`
       : html`<${Missing} problem=${problem} />`}

@@ -17,6 +17,7 @@ function NewKey({ config, text, onFilter }) {
   function submit(/** @type {Event} */ e) {
     e.preventDefault()
     const key = text.trim()
+    if (config.left_out?.includes(key)) return announce(`${key} exists already, but is no value`)
     if (valueOf(config, key) !== null) {
       onFilter(key)
       return announce(`${key} exists already`)
