@@ -95,7 +95,7 @@ type History struct {
 
 // DeletedSubtree has the nodes at and below a path that one caller has deleted, perhaps with many requests.
 type DeletedSubtree struct {
-	Path   string  `json:"path"`
+	Path   string  `json:"path" doc:"the path for an undo; it can be a parent of the deleted nodes"`
 	Nodes  int     `json:"nodes"`
 	Before op.Zxid `json:"before" doc:"zxid of the last state with all its nodes"`
 	Zxid   op.Zxid `json:"zxid" doc:"of the last request"`

@@ -22,6 +22,10 @@ type Extent struct {
 	Requests int     `json:"requests"`
 	Time     op.Time `json:"time"`   // of the first request
 	Before   op.Zxid `json:"before"` // the last state with all nodes
+
+	// Path is what an undo needs, and may not have been deleted at all. Highest names the deletion.
+	Highest string `json:"highest"` // a deleted node of the least depth
+	Others  bool   `json:"others"`  // some of the nodes aren't below Highest
 }
 
 // Deletion is one or more requests of an author that have deleted nodes.
@@ -63,7 +67,7 @@ type run struct {
 }
 
 func newRun(x *history.Record) *run {
-	e := Extent{Path: x.Path, Nodes: 1, Requests: 1, Time: x.Time, Before: x.Zxid - 1}
+	e := Extent{Path: x.Path, Nodes: 1, Requests: 1, Time: x.Time, Before: x.Zxid - 1, Highest: x.Path}
 	return &run{Extent: e, author: authorOf(x), last: x.Zxid, lastAt: x.Time, top: x.Path, whole: x.Recursive}
 }
 
@@ -76,9 +80,18 @@ func (r *run) add(x *history.Record) {
 		r.Requests++
 	}
 	r.Path = commonAncestor(r.Path, x.Path)
+	r.Highest = higher(r.Highest, x.Path)
 	r.Nodes++
 	r.Time = x.Time
 	r.Before = x.Zxid - 1
+}
+
+// higher returns the path of less depth, or else the first in order.
+func higher(a, b string) string {
+	if cmp.Or(op.Depth(a)-op.Depth(b), cmp.Compare(a, b)) <= 0 {
+		return a
+	}
+	return b
 }
 
 func commonAncestor(a, b string) string {
@@ -128,6 +141,7 @@ func (r *Reader) Deletions(ctx context.Context, path string, limit int) ([]*Dele
 func (r *Reader) deletion(last *run, earlier []*run) *Deletion {
 	all := candidates(last, earlier)
 	for i := range all {
+		all[i].Others = all[i].Highest != all[i].Path
 		all[i].Path = r.highestMissing(all[i].Path)
 	}
 	return &Deletion{Extent: all[0], Caller: last.caller, Session: last.session, Last: last.last, Wider: all[1:]}
@@ -214,7 +228,10 @@ func candidates(r *run, earlier []*run) (all []Extent) {
 		if e.Time-o.lastAt > widerPause || o.top == r.top {
 			break // the same node can only be deleted twice if it was created again
 		}
-		e = Extent{Path: r.Path, Nodes: e.Nodes + o.Nodes, Requests: e.Requests + o.Requests, Time: o.Time, Before: o.Before}
+		e = Extent{
+			Path: r.Path, Nodes: e.Nodes + o.Nodes, Requests: e.Requests + o.Requests, Time: o.Time, Before: o.Before,
+			Highest: higher(e.Highest, o.Highest),
+		}
 		all = append(all[:min(len(all), most-1)], e)
 	}
 	return all
