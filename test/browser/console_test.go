@@ -240,7 +240,7 @@ func TestTree(t *testing.T) {
 	p.see(".code", "percent")
 	p.click("[role=treeitem]", "motd")
 	p.click("button", "Save if still version 0")
-	p.until(`[...document.querySelectorAll('.conflict mark strong')].map(e => e.textContent).join() === 'mine,9,theirs,10'`)
+	p.until(`[...document.querySelectorAll('[aria-label="Your save"] mark')].map(e => e.textContent).join() === 'theirs,10,mine,9'`)
 	p.inspect("conflict")
 	m.wantData("/shop/motd", "hello\ntheirs is at 10")
 	p.announces("Saved as version 2", func() { p.click("button", "Replace version 1") })
@@ -400,7 +400,7 @@ func TestValuesMakeVersions(t *testing.T) {
 	p.fill("[name=comment]", "for the sale")
 	m.do("PUT", "/config/shop?merge", `{"values":{"limit":"15"}}`)
 	p.click("button", "Save as a new version")
-	p.see("[aria-label=Theirs]", "15")
+	p.see("[aria-label='Their changes'] ins", "15")
 	m.do("PUT", "/config/shop?merge", `{"values":{"currency":"USD"}}`) // another key is no conflict
 	p.announces("Saved as version 4 of shop", func() { p.click("button", "Replace their value") })
 	p.see(".code", "20")

@@ -22,7 +22,7 @@ func init() {
 			{"internal/front/console/view/attention.go", ` && x.State().Access().Allows(path, x.Auth(), op.Read)`, ``},
 		}, "api"},
 		{"console-unseen-upload", "an upload applies another difference than the user has seen", []edit{
-			{"internal/front/console/view/upload.go", `in.Apply != out.Tag`, `false`},
+			{"internal/front/console/view/changes.go", `l.in.Apply != out.Tag`, `false`},
 		}, "api"},
 		{"console-uncounted-nodes", "a deletion includes nodes that its dialog hasn't counted", []edit{
 			{"internal/front/console/view/deletion.go", `if !res.More {`, `if true {`},

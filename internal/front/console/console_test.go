@@ -24,8 +24,8 @@ func TestSize(t *testing.T) {
 		})
 	}
 	t.Logf("%d KiB", total>>10)
-	if total > 300<<10 {
-		t.Error("the embedded files have more than 300 KiB")
+	if total > 350<<10 {
+		t.Error("the embedded files have more than 350 KiB")
 	}
 }
 

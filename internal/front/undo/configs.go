@@ -97,7 +97,7 @@ func (w *walk) createValue(old *treefile.Node) {
 	}
 	c := &treefile.Change{Path: old.Path, New: old}
 	w.do(c.Ops(false)...)
-	w.show(c.Verb(), c.Path, c.Details()...)
+	w.showChange(Describe(c))
 }
 
 // values returns the entries of the current configuration that are values, from the entry e on.
@@ -158,7 +158,7 @@ func (w *walk) commitValues() error {
 		if v.Old != nil {
 			change.Values[op.Base(v.Path)] = new(string(v.Old.Data))
 		}
-		w.show(c.Verb(), c.Path, c.Details()...)
+		w.showChange(Describe(c))
 	}
 	if len(change.Values) == 0 {
 		return nil

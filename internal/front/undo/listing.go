@@ -2,6 +2,7 @@ package undo
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/op"
@@ -15,14 +16,24 @@ import (
 type listed struct{ node, inHistory string }
 
 func (w *walk) show(verb, path string, details ...string) {
-	w.part.changes = append(w.part.changes, Change{verb, path, details})
+	w.showChange(Change{Verb: verb, Path: path, Details: details})
+}
+
+// showItem lists an item of a queue that comes back.
+func (w *walk) showItem(path string, data []byte, remarks ...string) {
+	line := strings.Join(append([]string{treefile.Preview(data)}, remarks...), ", ")
+	w.showChange(Change{Verb: "create", Path: path, Details: []string{line}, To: data})
+}
+
+func (w *walk) showChange(c Change) {
+	w.part.changes = append(w.part.changes, c)
 
 	switch {
-	case verb != "create":
-	case op.Within(path, historyDir):
-		w.listed.inHistory = path
+	case c.Verb != "create":
+	case op.Within(c.Path, historyDir):
+		w.listed.inHistory = c.Path
 	default:
-		w.listed.node = path
+		w.listed.node = c.Path
 	}
 }
 

@@ -129,7 +129,7 @@ func (w *walk) change(c *treefile.Change) {
 		shown.New = new(*n)
 		shown.New.NextSequence = 0
 	}
-	w.show(c.Verb(), c.Path, shown.Details()...)
+	w.showChange(Describe(&shown))
 }
 
 // remove deletes a newer node after its subtree. now may be nil.
@@ -166,7 +166,7 @@ func (w *walk) leaveNode() {
 	}
 	c := &treefile.Change{Path: f.path, Old: f.newer}
 	w.part.first = append(w.part.first, c.Ops(false)...)
-	w.show(c.Verb(), c.Path, c.Details()...)
+	w.showChange(Describe(c))
 	if f.numbered {
 		w.remark(deletedSequence, f.path)
 	}

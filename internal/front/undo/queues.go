@@ -203,7 +203,7 @@ func (w *walk) push(e *past.Entry, id string) error {
 	retries.Attempts = min(retries.Attempts, w.room().Ops/2)
 	w.do(q.PushingAgain(queue.Old{ID: id, Data: e.Old.Data, ACL: e.Old.OwnACL(), RetryState: retries}, q.next, w.Now())...)
 	q.next++
-	w.show("create", e.Path, strings.Join(append([]string{treefile.Preview(e.Old.Data)}, w.describe(retries)...), ", "))
+	w.showItem(e.Path, e.Old.Data, w.describe(retries)...)
 	return w.dropLeftovers(e, id)
 }
 
@@ -254,7 +254,7 @@ func (w *walk) setAside(e *past.Entry, id string) error {
 	path := ops[0].(*op.Create).Path
 	w.markUsed(path)
 	w.do(ops...)
-	w.show("create", path, treefile.Preview(e.Old.Data))
+	w.showItem(path, e.Old.Data)
 	w.showOps("why the item has failed", ops...)
 	return nil
 }

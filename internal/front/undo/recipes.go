@@ -414,7 +414,7 @@ func (w *walk) resumePeriod(e *past.Entry, last *treefile.Node) error {
 			return nil
 		}
 		c := &treefile.Change{Path: n.Path, New: n}
-		w.show(c.Verb(), c.Path, c.Details()...)
+		w.showChange(Describe(c))
 		return n.Creation(false)
 	}
 	newLast, newPeriod := creation(last), creation(&period)

@@ -43,6 +43,20 @@ type Change struct {
 	Verb    string // "create", "change" or "delete"
 	Path    string
 	Details []string
+
+	From, To []byte // the whole values, of which Details has previews; nil if the data stays
+}
+
+// Describe returns the Change for a node that is created, changed or deleted.
+func Describe(c *treefile.Change) Change {
+	out := Change{Verb: c.Verb(), Path: c.Path, Details: c.Details()}
+	if c.Old != nil && (c.New == nil || c.ChangesData()) {
+		out.From = c.Old.Data
+	}
+	if c.New != nil && (c.Old == nil || c.ChangesData()) {
+		out.To = c.New.Data
+	}
+	return out
 }
 
 // order puts deletions first, as in their transaction.

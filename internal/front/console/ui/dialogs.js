@@ -70,6 +70,8 @@ export const Head = ({ children }) => html`<div class="head"><h1>${children}</h1
  * @property {('Name' | 'Data' | 'Comment')[]} [fields]
  * @property {string} [retype] what the user must type before an action that can't be undone
  * @property {string} [outdated] what to say if the target has gone or changed
+ * @property {{label: string, run: () => Promise<Problem | void>}} [again] takes the place of the
+ *   button once the target has changed; run asks a new question, or returns why it can't
  * @property {(command: Command, progress: (text: string) => boolean, values: Record<string, string>) => Promise<Answer<any>>} [run]
  *   sends the command, if that takes several requests; progress returns false once the dialog is closed
  * @property {(answer: any, values: Record<string, string>) => void} [onDone]
@@ -77,6 +79,12 @@ export const Head = ({ children }) => html`<div class="head"><h1>${children}</h1
 
 /** Asks for a confirmation, and sends the command. */
 export const ask = (/** @type {Question} */ question) => current.set(html`<${Confirmation} key=${{}} ...${question} />`)
+
+/** Ends the open dialog, if there is one, with a message. */
+export function conclude(text = '') {
+  close()
+  announce(text)
+}
 
 const outdatedCodes = [
   'no_node', 'no_lock', 'no_session', 'session_expired', 'not_holder', 'not_leader_candidate',
@@ -93,22 +101,29 @@ const explain = ({ outdated }, problem) =>
 /** @param {Question} q */
 function Confirmation(q) {
   const [values, setValues] = useState({ Name: '', Data: '', Comment: '', retyped: '' })
-  const [state, setState] = useState(/** @type {{busy?: boolean, progress?: string, problem?: Problem}} */ ({}))
+  const [state, setState] = useState(/** @type {{busy?: boolean, progress?: string, problem?: Problem, stale?: boolean}} */ ({}))
   const command = typeof q.command === 'function' ? q.command(values) : q.command
   const onInput = (/** @type {{target: HTMLInputElement}} */ { target: { name, value, type, checked } }) =>
     setValues(old => ({ ...old, [name]: type === 'checkbox' && !checked ? '' : value }))
   const old = oldSince.use()
   const status = stranger.use() || (old ? 'Waiting for the cluster…' : state.busy && 'Waiting for the answer…')
   const visible = (text = '') => text.replace(/[\s\p{Cf}]/gu, '')
+  const again = state.stale && q.again
+  const unconfirmed = visible(q.retype) !== visible(values.retyped)
 
   async function submit(/** @type {Event} */ e) {
     e.preventDefault()
+    if (again) {
+      setState({ ...state, busy: true })
+      return setState({ stale: true, problem: (await again.run()) ?? state.problem })
+    }
+
     setState({ busy: true })
     const dialog = document.querySelector('dialog')
     const report = (progress = '') => (setState({ busy: true, progress }), !!dialog?.open)
     const { data, problem: refusal } = await (q.run ? q.run(command, report, values) : send(command))
     const problem = explain(q, refusal)
-    setState({ problem })
+    setState({ problem, stale: outdatedCodes.includes(problem?.code ?? '') })
     if (problem) return dialog?.open || announce((problem.code === 'stopped' ? 'Stopped: ' : 'Failed: ') + problem.detail)
     dialog?.close()
     announce(typeof q.done === 'function' ? q.done(data) : q.done)
@@ -129,7 +144,9 @@ function Confirmation(q) {
         <div class="tools">
           <span class="dim" role="status">${state.progress || status}</span>
           <button type="button" class="btn quiet right" onClick=${close}>${state.progress ? 'Stop' : 'Cancel'}</button>
-          <${Action} kind=${q.retype ? 'danger' : 'main'} disabled=${state.busy || visible(q.retype) !== visible(values.retyped)}>${q.button}<//>
+          ${again
+            ? html`<${Action} kind="main" disabled=${state.busy}>${again.label}<//>`
+            : html`<${Action} kind=${q.retype ? 'danger' : 'main'} disabled=${state.busy || unconfirmed}>${q.button}<//>`}
         </div>
       </form>
     <//>`

@@ -91,12 +91,13 @@ type NodeHistory = {
   next?: string
   oldest: { time: string; reason: string }
 }
-type Extent = { path: string; nodes: number; requests: number; time: string; before: string }
+type Extent = { path: string; nodes: number; requests: number; time: string; before: string; highest: string; others: boolean }
 type Deletion = Extent & { caller: string; session?: string; zxid: string; wider?: Extent[] }
+type NodeChange = { verb: 'create' | 'change' | 'delete'; path: string; details?: string[]; cut?: boolean; from?: NodeValue; to?: NodeValue }
 type Upload = {
   tag: string
   counts: Record<string, number>
-  changes: { verb: 'create' | 'change' | 'delete'; path: string; details?: string[] }[]
+  changes: NodeChange[]
   notes?: string[]
   extra: number
   steps: number
@@ -162,5 +163,5 @@ type JobRecord = { owner: string; token: string; status: string; failed: boolean
 type Job = { once: string; state: string; run?: Party & { overdue?: boolean }; last?: JobRecord; concerns?: Concern[] }
 type Version = { app: string; version: number; author: string; comment: string; rolled_back_to?: number; time?: string }
 type KeyVersion = Version & { value: string | null; zxid: string; deleted: number }
-type Config = Version & { values: Record<string, string>; etag?: string; may_write: boolean; may_add: boolean; may_delete: boolean }
+type Config = Version & { values: Record<string, string>; left_out?: string[]; etag?: string; may_write: boolean; may_add: boolean; may_delete: boolean }
 type Difference = { key: string; from: string | null; to: string | null }

@@ -68,11 +68,12 @@ func application(ctx context.Context, x handler.Request, q *Query) (any, error) 
 	out := struct {
 		spec.ConfigVersion
 		Values    map[string]string `json:"values"`
+		LeftOut   []string          `json:"left_out,omitempty"`
 		ETag      string            `json:"etag,omitempty"` // for If-Match, if the application exists
 		MayWrite  bool              `json:"may_write"`
 		MayAdd    bool              `json:"may_add"`
 		MayDelete bool              `json:"may_delete"`
-	}{ConfigVersion: handler.NewConfigVersion(q.Name, c.Version), Values: c.Values}
+	}{ConfigVersion: handler.NewConfigVersion(q.Name, c.Version), Values: c.Values, LeftOut: c.LeftOut}
 	if c.Node.Czxid != 0 {
 		out.ETag = spec.JSON.ETag(c.Tag())
 	}

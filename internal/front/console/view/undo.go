@@ -2,18 +2,26 @@ package view
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 
 	"github.com/coord-kv/coord/internal/front/undo"
+	"github.com/coord-kv/coord/internal/recipe/queue"
+	"github.com/coord-kv/coord/op"
 )
 
-// PlanUndo returns the first changes of an undo. The tag is the zxid of the comparison.
-func PlanUndo(ctx context.Context, u *undo.Undo) (*Difference, error) {
-	shown := []change{}
-	report, err := u.Plan(ctx, func(list []undo.Change) error {
-		for _, c := range first(list, maxShown-len(shown)) {
-			shown = append(shown, change(c))
+// PlanUndo returns what an undo changes. With in.Apply, it fails if the user has seen another
+// difference. Undo.Compared doesn't suffice for that: it lets an undo skip a node that is newer.
+func PlanUndo(ctx context.Context, u *undo.Undo, in *Upload) (*Difference, error) {
+	list := newChangeList(in)
+	report, err := u.Plan(ctx, func(changes []undo.Change) error {
+		for _, c := range changes {
+			list.add(c)
+			fmt.Fprintf(list.tag, "%x %x\n", sha256.Sum256(c.From), sha256.Sum256(c.To))
+			if !op.Within(c.Path, queue.Dir) { // the details of an item count its delay down
+				fmt.Fprintf(list.tag, "%q\n", c.Details)
+			}
 		}
 		return nil
 	})
@@ -23,9 +31,7 @@ func PlanUndo(ctx context.Context, u *undo.Undo) (*Difference, error) {
 	if report.Refusal != nil {
 		return nil, report.Refusal
 	}
-	out := UndoDifference(u, report)
-	out.Changes = shown
-	return out, nil
+	return list.finish(UndoDifference(u, report))
 }
 
 // UndoDifference sums up an undo, without its changes.
@@ -35,5 +41,5 @@ func UndoDifference(u *undo.Undo, r *undo.Report) *Difference {
 		lost = append(lost, undo.WarnOfLost(r.Lost, fmt.Sprintf("coord export with --at %d", u.Tree.Zxid)))
 	}
 	notes := slices.Concat(r.Warnings, lost, r.Notes)
-	return &Difference{Tag: fmt.Sprintf("%d", u.Tree.UpTo()), Counts: r.Counts, Changes: []change{}, Notes: notes, Steps: r.Steps}
+	return &Difference{Counts: r.Counts, Changes: []change{}, Notes: notes, Steps: r.Steps}
 }

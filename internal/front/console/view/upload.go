@@ -2,13 +2,14 @@ package view
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/undo"
 	"github.com/coord-kv/coord/internal/protocol/rulekey"
 	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/op"
@@ -19,7 +20,6 @@ const (
 	maxUploadBytes = 1 << 20
 	maxUploadNodes = 100_000  // of the file, and of the subtree before the upload
 	maxUploadPaths = 32 << 20 // bytes of the full paths of the file's nodes
-	maxShown       = 200      // changes and notes
 )
 
 // comparing lets one upload at a time use that memory.
@@ -33,6 +33,9 @@ type Upload struct {
 	Apply   string `json:"apply"`   // Difference.Tag of a comparison; without it, nothing changes
 	At      string `json:"at"`      // the zxid of an older state, which takes the place of the file; see PlanUndo
 	Deleted string `json:"deleted"` // likewise the zxids of a deletion, whose nodes come back
+
+	Offset int  `json:"offset" min:"0"` // of the first change to list
+	Whole  bool `json:"whole"`          // list only that change, with its values
 	spec.Data
 }
 
@@ -41,22 +44,6 @@ func (in *Upload) mode() treefile.Mode {
 		return treefile.Prune
 	}
 	return treefile.Merge
-}
-
-// Difference is what an upload changes.
-type Difference struct {
-	Tag     string         `json:"tag"`
-	Counts  map[string]int `json:"counts"` // by verb
-	Changes []change       `json:"changes"`
-	Notes   []string       `json:"notes,omitempty"`
-	Extra   int            `json:"extra"` // nodes that only pruning would delete
-	Steps   int            `json:"steps"`
-}
-
-type change struct {
-	Verb    string   `json:"verb"`
-	Path    string   `json:"path"`
-	Details []string `json:"details,omitempty"`
 }
 
 // Import compares a file with a subtree. It applies the difference only if that is still the one which the user has seen.
@@ -86,13 +73,14 @@ func Import(ctx context.Context, x handler.Request, in *Upload) (*Difference, er
 	} else if err != nil {
 		return nil, err
 	}
-	out, steps := newDifference(plan), plan.Steps()
+	out, err := newDifference(plan, in)
+	if err != nil {
+		return nil, err
+	}
+	steps := plan.Steps()
 	out.Steps = len(steps)
 	if in.Apply == "" {
 		return out, nil
-	}
-	if in.Apply != out.Tag {
-		return nil, op.Errorf(op.PreconditionFailed, "the subtree has changed since the comparison; nothing was changed, so compare again")
 	}
 	for i, s := range steps {
 		err := s.Apply(func(o op.Op) error { _, err := x.Do(ctx, o); return err })
@@ -136,19 +124,21 @@ func compare(x handler.Request, in *Upload) (*treefile.Plan, error) {
 	return plan, err
 }
 
-func newDifference(plan *treefile.Plan) *Difference {
-	out := &Difference{Counts: map[string]int{}, Changes: []change{}, Notes: first(slices.Concat(plan.Warnings, plan.Notes), maxShown), Extra: plan.Extra}
-	tag := sha256.New()
+func newDifference(plan *treefile.Plan, in *Upload) (*Difference, error) {
+	out := &Difference{Counts: map[string]int{}, Notes: slices.Concat(plan.Warnings, plan.Notes), Extra: plan.Extra}
+	if more := len(out.Notes) - maxShown; more > 0 {
+		out.Notes = append(out.Notes[:maxShown], "and "+phrase.Plural(more, "more note"))
+	}
+
+	list := newChangeList(in)
 	for _, c := range plan.Changes {
 		out.Counts[c.Verb()]++
-		fmt.Fprintf(tag, "%s %q\n", c.Verb(), c.Path)
+		shown := undo.Describe(&c)
+		shown.Path = rulekey.Text(c.Path)
+		list.add(shown)
 		if c.Old != nil {
-			fmt.Fprintln(tag, c.Old.Stat.ETag(), c.Old.Stat.Aversion, c.Old.Quota)
-		}
-		if len(out.Changes) < maxShown {
-			out.Changes = append(out.Changes, change{c.Verb(), rulekey.Text(c.Path), c.Details()})
+			fmt.Fprintln(list.tag, c.Old.Stat.ETag(), c.Old.Stat.Aversion, c.Old.Quota)
 		}
 	}
-	out.Tag = fmt.Sprintf("%.16x", tag.Sum(nil))
-	return out
+	return list.finish(out)
 }

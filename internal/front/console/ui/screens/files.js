@@ -3,15 +3,15 @@ import { html, useState } from '../shared/preact.js'
 import { coord, prefix } from '../cli.js'
 import { useCommands } from '../commands.js'
 import { ask } from '../dialogs.js'
-import { count, plural, sentence } from '../format.js'
 import { home } from '../home.js'
 import { escapePath } from '../live.js'
 import { Action, Failure } from '../parts.js'
 import { authorization, failure, notConnected, send, withHint } from '../socket.js'
+import { askToApply } from './changes.js'
 
 const maxUpload = 1 << 20 // as in view/upload.go
 const exportURL = (path = '', format = '') => `/v1/export${escapePath(path)}?format=${format}&zookeeper&prefix_quotas`
-const nameOf = (path = '') => path.split('/').at(-1) || 'root'
+export const nameOf = (path = '') => path.split('/').at(-1) || 'root'
 
 /** @type {(path: string, extension: string, content: BlobPart) => void} */
 export function saveFile(path, extension, content) {
@@ -52,35 +52,19 @@ const importing = (path, file, prune, tag = '') => ({
   coord: coord.import(path, file?.name ?? 'FILE', prune, !tag),
 })
 
-/** @param {{of: Upload}} props */
-export function Changes({ of: { counts, changes, notes, extra, steps } }) {
-  const total = Object.values(counts).reduce((sum, n) => sum + n, 0)
-  const lines = { create: ['ins', '+'], change: ['p', '~'], delete: ['del', '−'] }
-  return html`
-    <p>${total ? Object.entries(counts).map(([verb, n]) => `${plural(n, 'node')} to ${verb}`).join(', ') : 'Nothing to change'}.</p>
-    ${total > 0 && html`<div class="diff m" tabindex="0" role="group" aria-label="Differences">
-      ${changes.map(c => html`<${lines[c.verb][0]}>${lines[c.verb][1]} <bdi>${c.path}</bdi>${c.details?.map(line => '\n    ' + line)}<//>`)}
-      ${total > changes.length && html`<p>… and ${count(total - changes.length)} more</p>`}
-    </div>`}
-    ${extra > 0 && html`<p class="note">Not in the file, and kept: ${plural(extra, 'node')}.</p>`}
-    ${steps > 1 && html`<p class="note">This takes ${steps} transactions, so others can see the subtree partly changed.</p>`}
-    ${notes?.map(note => html`<p class="note warn">${sentence(note)}.</p>`)}`
-}
-
 /** Asks for a file, shows what it would change, and asks again. */
 export function upload(path = '') {
   let [file, body] = [/** @type {File | undefined} */ (undefined), new Uint8Array()]
   const choose = (/** @type {Typing} */ e) => (file = e.currentTarget.files?.[0])
-  const differs = (/** @type {Upload} */ d) => d.steps > 0 || !!d.notes
 
   /** @type {(difference: Upload, prune: boolean) => void} */
-  const confirm = (difference, prune) => ask({
-    title: `Apply ${file?.name} to ${path}?`, text: html`<${Changes} of=${difference} />`, retype: difference.counts.delete ? nameOf(path) : undefined,
-    button: 'Apply', done: 'File applied', command: { ...importing(path, file, prune, difference.tag), body },
+  const confirm = (difference, prune) => askToApply(difference, {
+    title: `Apply ${file?.name} to ${path}?`, button: 'Apply', done: 'File applied', name: nameOf(path),
+    request: tag => ({ ...importing(path, file, prune, tag), body }),
   })
   ask({
     title: `Upload a file to ${path}`, button: 'Compare', command: v => importing(path, file, !!v.prune),
-    done: d => (differs(d) ? '' : 'Nothing to change'), onDone: (d, v) => differs(d) && confirm(d, !!v.prune),
+    done: '', onDone: (d, v) => confirm(d, !!v.prune),
     text: html`You see the difference before anything changes.
       <label class="pager choose">YAML or JSON, as from a download or coord export<input type="file" name="file" required onInput=${choose} /></label>
       <label class="line pager" data-repeats><input type="checkbox" name="prune" />Delete or reset what the file doesn’t have</label>`,

@@ -2,23 +2,25 @@
 import { html, useState } from '../shared/preact.js'
 import { coord } from '../cli.js'
 import { useCommands } from '../commands.js'
-import { announce, ask } from '../dialogs.js'
-import { Differences } from '../difference.js'
-import { date, plural, size } from '../format.js'
+import { DataDifference } from '../difference.js'
+import { date, plural } from '../format.js'
 import { escapePath, eventual, useLive, view } from '../live.js'
 import { Action, Failure, Missing, Section } from '../parts.js'
 import { href } from '../route.js'
 import { send } from '../socket.js'
-import { Changes } from './files.js'
+import { askToApply } from './changes.js'
+import { nameOf } from './files.js'
 
 const period = 60_000 // a read can scan much of the journal
-const maxDeletions = 20
+const firstEntries = 20
+const maxEntries = 200 // as in view/view.go
 const historyURL = (path = '') => '/v1/history' + escapePath(path)
 const verbs = { created: 'Created', changed: 'Changed', deleted: 'Deleted', acl_changed: 'ACL changed', history_cleared: 'History erased' }
 
 /**
- * What an undo applies: the state at a zxid, or the nodes of a deletion.
- * @typedef {{path: string, time: string, at?: string, deleted?: string}} Target
+ * What an undo applies: the state at a zxid, or the nodes of a deletion. Those have their own name,
+ * because path may be a parent.
+ * @typedef {{path: string, time: string, at?: string, deleted?: string, name?: string}} Target
  */
 
 /** @type {(target: Target, tag?: string) => Command} */
@@ -32,47 +34,40 @@ const undoing = ({ path, at = '', deleted }, tag = '') => ({
  * @param {Target} target
  */
 function Undo(target) {
-  const { path, at, deleted, time } = target
+  const { path, at, deleted, time, name = path } = target
   const [{ busy, problem }, setState] = useState(/** @type {{busy?: boolean, problem?: Problem}} */ ({}))
   async function compare() {
     setState({ busy: true })
     /** @type {Live<Upload>} */
     const { data, problem } = await send(undoing(target))
     setState({ problem })
-    if (!data) return
-    if (!data.steps && !data.notes) return announce('Nothing to change')
     const effect = deleted ? `The nodes that were deleted from ${date(time)} on come back as they were. What was written since stays.`
       : `The node and all below it get their state from before ${date(time)}, at zxid ${at}.`
-    ask({
-      title: `Restore ${path}?`, button: 'Restore', done: 'Restored', command: undoing(target, data.tag),
-      text: html`${effect}<${Changes} of=${data} />`,
-      retype: data.counts.delete ? path.split('/').at(-1) || 'root' : undefined,
+    if (!data) return
+    askToApply(data, {
+      title: `Restore ${name}?`, effect, button: 'Restore', done: 'Restored', name: nameOf(path),
+      request: tag => undoing(target, tag),
     })
   }
-  const label = deleted ? `Undo: bring back what zxid ${deleted} has deleted of ${path}` : `Undo: restore ${path} to zxid ${at}`
+  const label = deleted ? `Undo: bring back what zxid ${deleted} has deleted of ${name}` : `Undo: restore ${path} to zxid ${at}`
   return html`<${Action} kind="right" disabled=${busy} aria-label=${label} onClick=${compare}>Undo…<//>
     ${problem && html`<div role="alert" class="whole"><${Failure} problem=${problem} /></div>`}`
-}
-
-/** @type {(value?: NodeValue) => string | null} */
-const textOf = value => (value?.data_base64 ? `(${size(atob(value.data_base64).length)}, not text)` : value?.data || null)
-
-/** @param {{from?: NodeValue, to?: NodeValue}} props */
-function Difference({ from, to }) {
-  const change = { key: '', from: textOf(from), to: textOf(to) }
-  if (from?.data_base64 || to?.data_base64) { // equal sizes must not show as equal data
-    return html`<${Differences} of=${[{ ...change, to: null }, { ...change, from: null }]} />`
-  }
-  return change.from !== change.to && html`<${Differences} of=${[change]} />`
 }
 
 /** @param {{time: string, caller?: string}} props */
 const Origin = ({ time, caller }) => html`<span class="note">${date(time)}, by <bdi>${caller || 'coord itself'}</bdi></span>`
 
+const others = (/** @type {Extent} */ e) => (e.others ? ' and others' : '')
+
+/** @param {{of: Extent}} props */
+const DeletedNodes = ({ of: e }) =>
+  html`<span><a class="m" href=${href('tree', e.highest)}><bdi>${e.highest}</bdi></a>${others(e)}</span>`
+
 /** @param {{of: Extent, last: string}} props */
 function BringBack({ of: e, last }) {
   const first = String(BigInt(e.before) + 1n)
-  return html`<${Undo} path=${e.path} deleted=${first === last ? last : `${first}-${last}`} time=${e.time} />`
+  return html`<${Undo} path=${e.path} name=${e.highest + others(e)}
+    deleted=${first === last ? last : `${first}-${last}`} time=${e.time} />`
 }
 
 /** @param {{of: Deletion}} props */
@@ -84,7 +79,7 @@ const Deleted = ({ of: d }) => html`<span class="tag">${plural(d.nodes, 'node')}
  */
 const Doubts = ({ of: d }) => d.wider
   ? html`<p class="note">It is unsure where this deletion begins. These candidates are larger, and may include nodes that were deleted on purpose:</p>
-    ${d.wider.map(e => html`<div class="line wraps"><bdi class="m">${e.path}</bdi><span class="tag">${plural(e.nodes, 'node')}</span>
+    ${d.wider.map(e => html`<div class="line wraps"><${DeletedNodes} of=${e} /><span class="tag">${plural(e.nodes, 'node')}</span>
       <span class="note">since ${date(e.time)}</span><${BringBack} of=${e} last=${d.zxid} /></div>`)}`
   : d.requests > 1 && d.caller && !d.session && html`<p class="note">It is unsure whether all ${d.requests} requests came from one program, because they had no session.</p>`
 
@@ -102,7 +97,7 @@ function Versions({ path, node, changes, deletions }) {
           <div class="line wraps"><b>${verbs[c.type]}</b>${deletion ? html`<${Deleted} of=${deletion} />` : html`<${Origin} ...${c} />`}
             ${c.old && c.type !== 'deleted' && html`<${Undo} path=${path} at=${String(BigInt(c.zxid) - 1n)} time=${c.time} />`}</div>
           ${deletion && html`<${Doubts} of=${deletion} />`}
-          ${known && html`<${Difference} from=${c.old} to=${c.type === 'deleted' ? undefined : written} />`}
+          ${known && html`<${DataDifference} from=${c.old} to=${c.type === 'deleted' ? undefined : written} />`}
           ${c.old?.acl && html`<p class="note">Before: ${c.old.acl.map(a => `${a.scheme}:${a.id ?? ''}:${a.perms}`).join(' ')}</p>`}
         </li>`
       })}
@@ -112,25 +107,30 @@ function Versions({ path, node, changes, deletions }) {
 /** @param {{rows: Deletion[]}} props */
 const Deletions = ({ rows }) => rows.length > 0 && html`<ol class="entries" aria-label="Deletions">
   ${rows.map(d => html`<li key=${d.path + d.before}><div class="line wraps">
-    <b>Deleted</b><a class="m" href=${href('tree', d.path)}><bdi>${d.path}</bdi></a><${Deleted} of=${d} />
+    <b>Deleted</b><${DeletedNodes} of=${d} /><${Deleted} of=${d} />
   </div><${Doubts} of=${d} /></li>`)}
 </ol>`
 
 /** @param {{path: string, node?: TreeNode}} props */
 function Past({ path, node }) {
+  const [limit, setLimit] = useState(firstEntries)
   /** @type {Live<NodeHistory>} */
-  const { data, problem } = useLive(eventual(historyURL(path), { limit: 20 }), period)
+  const { data, problem } = useLive(eventual(historyURL(path), { limit }), period)
   /** @type {Live<{rows: Deletion[] | null}>} */
-  const deletions = useLive(view('deletions', { name: path, limit: maxDeletions }), period)
+  const deletions = useLive(view('deletions', { name: path, limit }), period)
   if (!data) return problem ? html`<p class="note">No history: ${problem.detail}.</p>` : html`<${Missing} />`
   const { changes, next, oldest } = data
   const rows = deletions.data?.rows ?? []
+  const manyDeletions = rows.length >= limit
+
   // A deletion of the node itself shows among its versions, unless it is older than those.
-  const own = rows.filter(d => d.path === path && changes.some(c => c.zxid === d.zxid))
+  const own = rows.filter(d => d.highest === path && changes.some(c => c.type === 'deleted' && c.zxid === d.zxid))
   return html`<${Versions} path=${path} node=${node} changes=${changes} deletions=${own} />
     ${deletions.data ? html`<${Deletions} rows=${rows.filter(d => !own.includes(d))} />` : html`<${Missing} problem=${deletions.problem} />`}
-    ${rows.length >= maxDeletions && html`<p class="note">These are the latest deletions, and that of the highest directory. An application may have made them on purpose.</p>`}
-    <p class="note">${next ? html`<code>coord history</code> lists older changes.` : `The history reaches back to ${date(oldest.time)}: ${oldest.reason}.`}</p>`
+    ${manyDeletions && html`<p class="note">These are the latest deletions, and that of the highest directory. An application may have made them on purpose.</p>`}
+    <p class="note">${next ? html`<code>coord history</code> lists all older changes.` : `The history reaches back to ${date(oldest.time)}: ${oldest.reason}.`}</p>
+    ${(next || manyDeletions) && limit < maxEntries && html`
+      <p class="pager"><button class="btn" onClick=${() => setLimit(maxEntries)}>Show older</button></p>`}`
 }
 
 /**

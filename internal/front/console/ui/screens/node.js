@@ -3,7 +3,8 @@ import { html, useMemo, useState } from '../shared/preact.js'
 import { coord } from '../cli.js'
 import { golang, useCommands } from '../commands.js'
 import { asHex, asJSON, asYAML, bytesOf, tokensOf } from '../data.js'
-import { ask, Head, show } from '../dialogs.js'
+import { ask, conclude, Head, show } from '../dialogs.js'
+import { DataDifference } from '../difference.js'
 import { count, date, plural, size } from '../format.js'
 import { eventual, nodeURL, useLive, view } from '../live.js'
 import { Action, Age, Choice, Facts, Failure, Missing, Section, SessionLink } from '../parts.js'
@@ -49,13 +50,27 @@ function create(app = '', path = '', child = false) {
   })
 }
 
-/** @type {(app: string, node: TreeNode) => Promise<void>} */
-async function remove(app, node) {
+/**
+ * Asks whether to delete a node. After a refusal, seen is the node that the last dialog was for.
+ * @type {(app: string, node: TreeNode, seen?: TreeNode) => Promise<void>}
+ */
+async function remove(app, node, seen = node) {
   const { path, stat } = node
-  const question = { title: `Delete ${path}?`, retype: path.split('/').at(-1), button: 'Delete', onDone: () => go('tree', path.replace(/\/[^/]*$/, '')) }
+  async function lookAgain() {
+    const { data, problem } = await send({ url: nodeURL(path) })
+    if (problem?.status === 404) return conclude('The node is deleted already')
+    return problem ?? remove(app, data, node)
+  }
+  const question = {
+    title: `Delete ${path}?`, retype: path.split('/').at(-1), button: 'Delete', again: { label: 'Look again', run: lookAgain },
+    onDone: () => go('tree', path.replace(/\/[^/]*$/, '')),
+  }
+  const changed = (seen.data !== node.data || seen.data_base64 !== node.data_base64) && html`
+    <p class="note warn pager">Its data has changed meanwhile:</p><${DataDifference} from=${seen} to=${node} />`
+
   if (isValue(app, node)) {
     return ask({
-      ...question, text: `This makes a version of the configuration of ${app}. A rollback restores the value.`, fields: ['Comment'],
+      ...question, text: html`This makes a version of the configuration of ${app}. A rollback restores the value.${changed}`, fields: ['Comment'],
       done: made => `Deleted in version ${made.version} of ${app}`, command: v => committingValue(path, null, v.Comment),
       run: (_command, _progress, v) => commitValue(path, node.data ?? '', null, v.Comment),
     })
@@ -74,7 +89,7 @@ async function remove(app, node) {
   const shown = { top: node, nodes: usage?.nodes ?? 0, zxid: (usage ? counted : ephemerals).zxid ?? '' }
   ask({
     ...question, done: answer => (answer.deleted > 1 ? `${plural(answer.deleted, 'node')} deleted` : 'Node deleted'),
-    text: html`${usage ? html`This deletes <b>${plural(usage.nodes, 'node')}</b> with ${size(usage.bytes)} of data. ` : stat.num_children > 0 && 'Everything below it is deleted too. '}${steps}Only a backup can bring it back, or the history, if the members keep one.${held}`,
+    text: html`${usage ? html`This deletes <b>${plural(usage.nodes, 'node')}</b> with ${size(usage.bytes)} of data. ` : stat.num_children > 0 && 'Everything below it is deleted too. '}${steps}Only a backup can bring it back, or the history, if the members keep one.${held}${changed}`,
     command: deleting(node),
     ...(stat.num_children ? { run: (_, progress) => prune(shown, progress) } : { outdated: 'The node has changed or gone meanwhile' }),
   })

@@ -7,7 +7,7 @@ const stepNodes = 1000 // far below the limit of a request, so that other writes
 
 /** @type {Record<string, string>} */
 const refusals = {
-  not_empty: 'The subtree has new nodes. Cancel and count again. If it keeps growing, stop its writers, or run the command above',
+  not_empty: 'The subtree has new nodes. If it keeps growing, stop its writers, or run the command above',
   bad_version: 'The node has changed meanwhile',
 }
 
