@@ -36,8 +36,8 @@ type Config struct {
 	Version
 	Values map[string]string
 
-	// LeftOut has the keys that Values lacks, because their nodes aren't UTF-8 text or have children.
-	// Only a direct write makes such a node.
+	// LeftOut has the keys that Values lacks, because their nodes aren't UTF-8 text or have
+	// children. Only a direct write makes such a node.
 	LeftOut []string
 }
 
