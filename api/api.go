@@ -95,6 +95,8 @@ type Config struct {
 
 	// Platform is what runs this process. Repairs name its tools.
 	Platform platform.Platform
+	// AdminSocket is the absolute path of the administration socket, for repairs; "" for none.
+	AdminSocket string
 
 	// Lab serves the requests below /ui/lab, without this prefix, and the console links to it. It may be nil.
 	Lab http.Handler

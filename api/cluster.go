@@ -58,6 +58,12 @@ func (c *call) showHealth(in *spec.HealthWait) error {
 	known, _ := handler.ShowCluster(&st)
 	own := known.Report(c.s.version)
 	own.Platform = c.s.platform
+	if rules := c.s.guard.Current(); rules.HasRules() {
+		own.Self().Restricted = !rules.Administers(c.who.Auth)
+	} else { // everybody may read the options then, with the data directory
+		own.Self().Restricted = !rules.Administers(c.who.Auth) && !c.s.development
+		own.Self().Socket = c.s.adminSocket
+	}
 	for _, x := range st.Members {
 		i := slices.IndexFunc(own.Members, func(m health.Member) bool { return m.Name == x.Name })
 		if conditions, ok := reported[x.ID]; ok && i >= 0 {

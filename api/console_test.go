@@ -288,6 +288,8 @@ func TestConsoleAttention(t *testing.T) {
 	c.want(200, "ops", "DELETE /v1/nodes/services/gone?recursive")
 	c.has("ops", "attention", `"rows":[{"name":"gone","kind":"empty","since":`)
 	c.has("ops", "attention?dismissed=99999999999999", `"rows":[`+down)
+	c.has("ops", "attention?dismissed=99999999999999/gone", `"rows":[`+down)
+	c.has("ops", "attention?dismissed=99999999999999/other+1/gone", `"rows":[{"name":"gone"`)
 	c.has("ops", "services?filter=gone", `"name":"gone"`)
 	c.has("eve", "attention", `"services":{"more":0,"partial":false,"rows":[],`)
 	f.administer(&op.SetRule{Path: "/services/gone", ACL: only("eve")})
@@ -537,5 +539,21 @@ func TestConsoleHungHolder(t *testing.T) {
 	after(time.Hour)
 	c.has("", "attention", none)
 	enter(3)
-	c.has("", "attention", `{"name":"a","kind":"wait"}`)
+	c.has("", "attention", `{"name":"a","kind":"wait","count":1,`)
+}
+
+// TestHealthNamesSocket: repairs need the path, but with rules, options are for administrators.
+func TestHealthNamesSocket(t *testing.T) {
+	f := newFixture(t, func(c *Config) { c.AdminSocket = "/data/admin.sock" })
+	check := func(account string, restricted, socket bool) {
+		t.Helper()
+		got := f.dialConsole().want(200, account, "GET /v1/cluster/health").Body
+		if strings.Contains(got, `"restricted":true`) != restricted || strings.Contains(got, "/data/admin.sock") != socket {
+			t.Errorf("%q gets %s, want restricted: %t, and the socket: %t", account, got, restricted, socket)
+		}
+	}
+	check("", true, true)
+	f.closeCluster()
+	check("eve", true, false)
+	check("ops", false, false)
 }

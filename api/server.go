@@ -42,6 +42,7 @@ type Server struct {
 	ws       *ws.Server
 
 	development, noFastPath bool // see Config
+	adminSocket             string
 
 	version   string
 	platform  platform.Platform
@@ -81,6 +82,7 @@ func New(c Config) (*Server, error) {
 		version: c.Version, platform: c.Platform, servedBy: []string{c.Name}, settings: c.Settings, examine: c.Examine,
 		origins: http.NewCrossOriginProtection(), pages: map[string]bool{}, ids: rand.Text()[:8],
 		networked: c.Networked, development: c.Development, noFastPath: c.NoFastPath, builds: make(chan struct{}, maxBuilds()),
+		adminSocket: c.AdminSocket,
 	}
 	s.tags.Events = s.backend
 	s.vitals = &vitals.Recorder{Member: s.backend, Metrics: s.metrics, Now: s.now, Use: s.guard.Use}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"path/filepath"
 
 	"github.com/coord-kv/coord/api"
 	"github.com/coord-kv/coord/internal/base/certs"
@@ -163,6 +164,9 @@ func (s *server) open(spec Member) (*running, error) {
 		AllowsHost: func(name string) bool { return spec.certs != nil && spec.certs.Covers(name) },
 		NoFastPath: !s.Options.FastHTTP, Examine: r.examine, Platform: platform.Current(),
 		Networked: r.next.running.NetworkAddress() != "",
+	}
+	if dir, err := filepath.Abs(spec.Dir); err == nil && !spec.Memory { // otherwise repairs name no path
+		c.AdminSocket = filepath.Join(dir, storage.AdminSocket)
 	}
 	c.Guard = api.NewGuard(c) // for all front ends, so that a client has one share whatever protocols it uses
 	r.frontend = c.Guard.Frontend()

@@ -121,6 +121,7 @@ func examineVitals(ctx context.Context, g *command.Globals) (*doctor.Cluster, er
 			c.Denied = c.Denied || errors.Is(errs[i], &op.Error{Code: op.Denied})
 		} else {
 			c.Members, m.Conditions = append(c.Members, *members[i]), members[i].Conditions // these are newer
+			m.Restricted, m.Socket = members[i].Restricted, cmp.Or(m.Socket, members[i].Socket)
 		}
 	}
 	slices.SortStableFunc(c.Members, func(a, b doctor.Member) int { return strings.Compare(a.Name, b.Name) })

@@ -4,8 +4,6 @@ package doctor
 import (
 	"cmp"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/condition"
@@ -95,53 +93,10 @@ func Examine(c *Cluster) []health.Finding {
 	for i := range all {
 		all[i].Steps = slices.Clone(all[i].Steps)
 		for j, s := range all[i].Steps {
-			all[i].Steps[j] = c.permitted(s)
+			all[i].Steps[j] = c.Health.Permitted(s)
 		}
 	}
 	return all
-}
-
-// permitted returns a step that the caller can really take. Until there are accounts, nobody is an administrator except through a
-// member's socket, and the usual endpoints would deny the most important repairs.
-func (c *Cluster) permitted(s health.Step) health.Step {
-	args := s.Command
-	if len(args) < 2 || args[0] != "coord" || !slices.Contains([]string{"members", "backup", "upgrade"}, args[1]) ||
-		slices.ContainsFunc(args, func(w string) bool { return w == "ls" || w == "--help" || w == "--data-dir" }) {
-		return s
-	}
-	suits := func(m health.Member) bool { return m.Answered() && m.Up && m.Ready }
-	if args[1] == "backup" && !slices.ContainsFunc(c.Health.Members, suits) {
-		suits = c.hasNewestData
-	}
-	if i := slices.Index(args, "--endpoints"); i >= 0 { // the step is for one of several clusters
-		endpoints := strings.Split(args[i+1], ",")
-		args, suits = args[:i], func(m health.Member) bool { return slices.Contains(endpoints, m.Endpoint) }
-	}
-	for _, m := range c.Members {
-		i := slices.IndexFunc(c.Health.Members, func(h health.Member) bool { return h.Name == m.Name && suits(h) })
-		if !m.Restricted || i < 0 {
-			continue
-		}
-		for _, x := range c.Health.Members[i].Conditions {
-			if x.Kind == condition.NoAdminSocket.ID {
-				m.Socket = x.Subject
-			}
-		}
-		if c.Health.Platform.Isolated() || m.Socket == "" {
-			return step(s.Advice+" (as an administrator, or through a member's admin.sock)", s.Command...)
-		}
-		return step(s.Advice+" (on the machine of "+m.Name+", as root or coord's user)", slices.Concat(args, []string{"--endpoints", "unix:" + m.Socket})...)
-	}
-	return s
-}
-
-// hasNewestData reports whether no member that answers has a higher zxid. Without a majority, a backup has the state of one member.
-func (c *Cluster) hasNewestData(m health.Member) bool {
-	zxid := func(m health.Member) uint64 {
-		z, _ := strconv.ParseUint(m.Zxid, 10, 64) // 0 for a member that doesn't answer
-		return z
-	}
-	return m.Answered() && !slices.ContainsFunc(c.Health.Members, func(other health.Member) bool { return zxid(other) > zxid(m) })
 }
 
 // amend calls change for the report's findings of these kinds, and reports whether there are any.

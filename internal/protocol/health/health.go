@@ -87,6 +87,9 @@ type Member struct {
 
 	Silence *Silent `json:"silence,omitempty" doc:"why its endpoint doesn't answer"`
 
+	Restricted bool   `json:"restricted,omitempty" doc:"the caller is no administrator; only the member itself reports it"`
+	Socket     string `json:"admin_socket,omitempty" doc:"the path of its administration socket, while the cluster has no rules"`
+
 	CertificateExpires op.Time `json:"certificate_expires,omitzero" doc:"when its TLS certificate expires; only the member itself reports it"`
 
 	Conditions []op.MemberCondition `json:"conditions,omitempty" doc:"what is wrong or unfinished"`

@@ -55,6 +55,9 @@ func Judge(reports []*Report, silent []Silent) *Report {
 	}
 	Sort(r.Findings)
 	for _, f := range r.Findings {
+		for i, s := range f.Steps {
+			f.Steps[i] = r.Permitted(s)
+		}
 		if f.Severity != condition.Note {
 			r.Meaning = append(r.Meaning, f.Problem)
 		}
