@@ -25,6 +25,7 @@ import (
 // exampleCalls has arguments for each function of cli.js that takes any, so that each flag occurs.
 var exampleCalls = map[string][]string{
 	"limitAccount":  {`'shop', 'sessions', 20`, `'shop', 'byte-rate', 2097152`},
+	"statusOfAll":   {`[]`},
 	"testRule":      {`'ann', '/a'`},
 	"get":           {`'/a'`},
 	"children":      {`'/a'`},

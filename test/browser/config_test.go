@@ -217,7 +217,7 @@ func TestConfigHistory(t *testing.T) {
 	m.commit(map[string]string{"db.url": longURL + "50", "routes": changed, "motd": "open \r"})
 
 	p := m.open("config/shop/history")
-	p.marks(".versions", "10", "50", " ␍", "r7", "cart", "r4990", "search")
+	p.marks(".versions", "10", "50", " [CR]", "r7", "cart", "r4990", "search")
 	p.see("ins[data-line='4990']", "search")
 	p.see(".diff", "4,978 equal lines")
 	p.inspect("config-history")

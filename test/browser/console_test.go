@@ -206,7 +206,7 @@ func TestRecipeActions(t *testing.T) {
 	p.see("tr", "checkoutNo instance")
 	p.visit("cluster")
 	p.advice("checkout lost", "coord services ls")
-	p.click("button", "Dismiss")
+	p.click(".open button", "Dismiss")
 	p.gone("nav [href='#services'] .flag", "")
 }
 
@@ -489,7 +489,7 @@ func TestMemberFails(t *testing.T) {
 	p.see("td", "paused")
 
 	c.Kill(own)
-	p.see(".old", "reconnecting")
+	p.see(".old", "reconnecting. Put the client address of n")
 	p.see(".verdict", "Unknown")
 	p.inspect("old")
 	m.set("/app/b", "meanwhile")
@@ -526,6 +526,11 @@ func TestWithCommand(t *testing.T) {
 	t.Parallel()
 	bin := buildCoord(t)
 	t.Run("lines", func(t *testing.T) { testCommandLines(t, bin) })
+	t.Run("machines", func(t *testing.T) {
+		c := startMachines(t, bin)
+		testOverTLS(c)
+		testAdvisedCommands(c)
+	})
 	t.Run("access", func(t *testing.T) { testAccess(startDev(t, bin)) })
 	t.Run("reader", func(t *testing.T) { testConfigReader(startDev(t, bin)) })
 	t.Run("names", func(t *testing.T) { testOddNames(behindProxy(startDev(t, bin)), bin) })

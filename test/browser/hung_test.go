@@ -2,7 +2,6 @@ package browser
 
 import (
 	"fmt"
-	"log/slog"
 	"net"
 	"regexp"
 	"slices"
@@ -33,10 +32,14 @@ func (w *withBackend) Administer(m *cluster.Member) coord.Option {
 func startLate(t *testing.T, ahead time.Duration) *member {
 	w := &withBackend{T: t}
 	coordtest.Start(w, 1)
-	s, err := api.New(api.Config{
-		Backend: w.backend, Name: "n1", Version: "test", Logger: slog.New(slog.DiscardHandler), Development: true,
-		Now: func() time.Time { return time.Now().Add(ahead) },
-	})
+	return serve(t, api.Config{Backend: w.backend, Now: func() time.Time { return time.Now().Add(ahead) }})
+}
+
+// serve starts another front end for a member.
+func serve(t *testing.T, c api.Config) *member {
+	c.Name, c.Version = "n1", "test"
+	c.Development = true
+	s, err := api.New(c)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,8 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-const maxFullest = 10 // accounts for each limit, so that one limit hides no other
+// MaxFullest is the number of accounts for each limit, so that one limit hides no other.
+const MaxFullest = 10
 
 // fullest is the last result of FullestAccounts.
 type fullest struct {
@@ -51,7 +52,7 @@ func (r *Recorder) FullestAccounts() map[string]room.AccountUse {
 	r.fullest.until = time.Now().Add(time.Duration(searched/10_000) * time.Second)
 	for _, all := range ranks {
 		slices.SortFunc(all, func(a, b rank) int { return cmp.Compare(b.ratio, a.ratio) })
-		for _, x := range all[:min(len(all), maxFullest)] {
+		for _, x := range all[:min(len(all), MaxFullest)] {
 			r.fullest.accounts[x.account] = r.Use(view, x.account)
 		}
 	}

@@ -26,7 +26,7 @@ func TestFullestAccountsAreBounded(t *testing.T) {
 			return room.AccountUse{Sessions: room.Gauge{Used: n, Limit: 1}, Results: room.Gauge{Used: 1, Limit: n}}
 		}
 		got := r.FullestAccounts()
-		if len(got) != 2*maxFullest || got["a9999"].Sessions.Used == 0 || got["a1"].Results.Used == 0 {
+		if len(got) != 2*MaxFullest || got["a9999"].Sessions.Used == 0 || got["a1"].Results.Used == 0 {
 			t.Errorf("got %v, want the ten closest to each of two limits", got)
 		}
 

@@ -1,7 +1,7 @@
 // The frame of the console: top bar, navigation, keys.
 import { html, render, useEffect, useLayoutEffect } from './shared/preact.js'
 import { ThemeButton } from './shared/theme.js'
-import { Badge, summary, unchecked, useAttention } from './attention.js'
+import { attention as concernsByScreen, Badge, summary, unchecked } from './attention.js'
 import { Banners } from './banners.js'
 import './clicks.js'
 import { Overlays } from './dialogs.js'
@@ -69,11 +69,11 @@ function App() {
   const health = useLive('/v1/cluster/health?wait=2s')
   /** @type {Identity[] | undefined} */
   const identities = useLive('/v1/whoami').data?.identities
-  const attention = useAttention()
+  const attention = concernsByScreen.use()
   const concerns = summary(attention)
   const alarm = oldSince.use() || concerns || (health.data && health.data.status !== 'healthy')
   const cluster = home.use()
-  useEffect(() => void (document.title = `${alarm ? '▲ ' : ''}${current.title} · ${address}${cluster && ` · ${cluster}`} · coord`))
+  useEffect(() => void (document.title = `${alarm ? '(!) ' : ''}${current.title} · ${address}${cluster && ` · ${cluster}`} · coord`))
 
   // On a phone, the navigation is a row that scrolls.
   useLayoutEffect(() => {
@@ -99,7 +99,7 @@ function App() {
           <${LabLink} />
         </div>
       </nav>
-      <main class="page" tabindex="-1"><${Banners} /><${current.Screen} ...${{ name, health, identities, attention }} /></main>
+      <main class="page" tabindex="-1"><${Banners} /><${current.Screen} ...${{ name, health, identities }} /></main>
     </div>
     <${Overlays} />`
 }

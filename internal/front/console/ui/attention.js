@@ -3,16 +3,28 @@ import { html } from './shared/preact.js'
 import { coord } from './cli.js'
 import { count, plural } from './format.js'
 import { stored } from './home.js'
-import { useLive, view } from './live.js'
+import { follow, isRefusal, refresh, view } from './live.js'
 import { Age, Flag } from './parts.js'
 import { href } from './route.js'
+import { authorization } from './socket.js'
+import { Store } from './store.js'
 import { Warning } from './warning.js'
 
-/** The user has seen the services that were gone by this time. */
+/** The losses that the user has seen, the latest first; see view/attention.go. */
 const dismissed = stored(localStorage, 'dismissed')
+dismissed.listeners.add(refresh)
+const maxDismissed = 100 // each request has them all
 
-/** @type {() => Attention} */
-export const useAttention = () => useLive(view('attention', { limit: 5, dismissed: dismissed.use() }), 3000).data ?? {}
+/** @type {(word: string) => void} */
+const dismiss = word => dismissed.set([word, ...dismissed.value.split(' ')].slice(0, maxDismissed).join(' '))
+
+export const attention = new Store(/** @type {Attention} */ ({}))
+authorization.listeners.add(() => attention.set({}))
+
+/** A check that has failed isn't a complete one. */
+const failed = { applications: { rows: [], more: 0, total: 0, partial: true } }
+follow(() => view('attention', { limit: 5, dismissed: dismissed.value }),
+  ({ data, problem }) => attention.set(data ?? (isRefusal(problem) ? {} : failed)), 3000)
 
 /** @type {(all: Concern[]) => Severity} */
 const severity = all => (all.some(c => ['empty', 'critical', 'deadlock'].includes(c.kind)) ? 'bad' : 'warn')
@@ -29,11 +41,26 @@ export const unchecked = (/** @type {Attention} */ all) => Object.keys(all).filt
 
 const age = (/** @type {Concern} */ c) => html`<${Age} since=${c.since} />`
 
+/** @type {(screen: string, name: string) => Content} */
+const link = (screen, name) => html`<a href=${href(screen, name)}><bdi>${name}</bdi></a>`
+
+const maxWaits = 10
+
+/** @param {Wait[]} waits */
+const cycle = waits => html`${waits.slice(0, maxWaits).map((w, i) => html`${i > 0 && '. '}<bdi>${w.owner}</bdi> waits for ${link('locks', w.lock)}`)}${
+  waits.length > maxWaits && `, and so on for ${plural(waits.length - maxWaits, 'more client')}`}`
+
 /**
  * For each kind, the most urgent first: what is wrong, what its command does, and the command.
  * @type {Record<string, (c: Concern) => [Content, string, string]>}
  */
 const kinds = {
+  deadlock: c => [cycle(c.cycle ?? []), 'Break one of the locks', coord.breakLock(c.name, c.token)],
+  wait: c => [
+    html`has ${count(c.count)} waiting, for up to ${age(c)}${c.held && html`. It has been held for <${Age} since=${c.held} />`}`,
+    c.token ? 'If the holder hangs, break the lock' : 'Show who holds it', c.token ? coord.breakLock(c.name, c.token) : coord.showLock(c.name),
+  ],
+
   empty: c => [c.since ? html`lost its last instance ${age(c)} ago` : 'has no instance', 'List the services', coord.services()],
   critical: c => [`has ${plural(c.count, 'instance')}, ${c.count === 1 ? 'which is' : 'all'} critical`, 'Show why', coord.showService(c.name)],
 
@@ -61,13 +88,16 @@ function Warnings({ screen, noun, of }) {
   const order = Object.keys(kinds)
   const rows = of.rows.toSorted((a, b) => order.indexOf(a.kind) - order.indexOf(b.kind))
   const lossOf = (/** @type {Concern} */ c) => (c.kind === 'empty' ? +new Date(c.since ?? 0) : 0)
-  const dismiss = () => dismissed.set(String(Math.max(...rows.map(lossOf))))
+  const losses = rows.map(lossOf).filter(Boolean)
 
   function warning(/** @type {Concern} */ c) {
     const [text, advice, command] = screen === 'accounts' ? nearLimit(c) : kinds[c.kind](c)
-    return html`<${Warning} key=${c.kind + c.name} kind=${severity([c])} steps=${[{ advice, command }]}
-      text=${html`${noun} <a href=${href(screen, c.name)}><bdi>${c.name}</bdi></a> ${text}.`}>
-      ${lossOf(c) > 0 && html`<p class="note">Stopped on purpose? <button class="link" onClick=${dismiss}>Dismiss lost services</button></p>`}
+    return html`<${Warning} key=${c.kind + c.name + (c.cycle?.[0].owner ?? '')} kind=${severity([c])} steps=${[{ advice, command }]}
+      text=${c.cycle ? html`<b>Deadlock:</b> ${text}.` : html`${noun} ${link(screen, c.name)} ${text}.`}>
+      ${lossOf(c) > 0 && html`<p class="note">
+        Stopped on purpose? <button class="link" onClick=${() => dismiss(`${lossOf(c)}/${c.name}`)}>Dismiss this warning</button>
+        ${losses.length > 1 && html` or <button class="link" onClick=${() => dismiss(String(Math.max(...losses)))}>those of all lost services</button>`}
+      </p>`}
     <//>`
   }
 
@@ -75,15 +105,23 @@ function Warnings({ screen, noun, of }) {
     ${of.more > 0 && html`<${Warning} kind="warn" text=${html`<a href=${href(screen)}>${count(of.more)} more among the ${screen}</a>`} />`}`
 }
 
-/**
- * Locks have warnings of their own.
- * @param {{attention: Attention}} props
- */
-export const ApplicationWarnings = ({ attention }) => html`
-  <${Warnings} screen="services" noun="Service" of=${attention.services} />
-  <${Warnings} screen="jobs" noun="Job" of=${attention.jobs} />
-  <${Warnings} screen="queues" noun="Queue" of=${attention.queues} />
-  <${Warnings} screen="accounts" noun="Account" of=${attention.accounts} />
-  ${unchecked(attention) && html`<${Warning} kind="warn" text="Not all ${unchecked(attention)} were checked.">
-    <p class="dim">There are too many for this screen, or some couldn’t be read, so more may need attention. Their screens have a filter.</p>
-  <//>`}`
+/** @param {{names: string}} props */
+const Unchecked = ({ names }) => names && html`<${Warning} kind="warn" text="Not all ${names} were checked.">
+  <p class="dim">There are too many for this check, or some couldn’t be read, so more may need attention. Their screens have a filter.</p>
+<//>`
+
+export function LockWarnings() {
+  const { locks } = attention.use()
+  return html`<${Warnings} screen="locks" noun="Lock" of=${locks} /><${Unchecked} names=${locks?.partial ? 'locks' : ''} />`
+}
+
+export function ApplicationWarnings() {
+  const all = attention.use()
+  return html`
+    <${Warnings} screen="locks" noun="Lock" of=${all.locks} />
+    <${Warnings} screen="services" noun="Service" of=${all.services} />
+    <${Warnings} screen="jobs" noun="Job" of=${all.jobs} />
+    <${Warnings} screen="queues" noun="Queue" of=${all.queues} />
+    <${Warnings} screen="accounts" noun="Account" of=${all.accounts} />
+    <${Unchecked} names=${unchecked(all)} />`
+}

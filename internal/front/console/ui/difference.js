@@ -28,7 +28,7 @@ function shorten(text = '', end = 0) {
 
 /** Shows a line from compare. A changed line ending would be invisible without its sign. */
 const marked = (/** @type {string[]} */ parts) => parts.map((part, i) => (i % 2
-  ? html`<mark>${shorten(part.replaceAll('\r', '␍'), changedCharacters)}</mark>`
+  ? html`<mark>${shorten(part.replaceAll('\r', '[CR]'), changedCharacters)}</mark>`
   : shorten(part, parts.length > 1 ? contextCharacters : changedCharacters)))
 
 const signs = { del: '−', ins: '+', div: ' ' }

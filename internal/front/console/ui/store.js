@@ -23,7 +23,7 @@ export class Store {
       this.listeners.add(update)
       update(this.value)
       return () => void this.listeners.delete(update)
-    }, [])
+    }, [this])
     return this.value
   }
 }

@@ -65,7 +65,8 @@ type Status = {
 }
 type Sample = { uptime: number; applied: number; pending: number; sessions: number; leases: number; memory_used: number }
 type Account = { name: string; rate: number; limits: Record<string, { text: string; near: boolean }> }
-type Concern = { name: string; kind: string; count?: number; since?: string; detail?: string; token?: string }
+type Wait = { owner: string; lock: string }
+type Concern = { name: string; kind: string; held?: string; cycle?: Wait[]; count?: number; since?: string; detail?: string; token?: string }
 type Concerns = { rows: Concern[]; more: number; total: number; partial: boolean }
 type Attention = Record<string, Concerns>
 
@@ -119,7 +120,6 @@ type Contest = {
   kept_after?: string
 }
 type Election = Contest & { value?: string; resigning?: boolean; successor?: string; namesakes: number[] }
-type LockPage = Page<Contest> & { deadlock?: { owner: string; lock: string }[] }
 type Session = {
   id: string
   name: string

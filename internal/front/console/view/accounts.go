@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/front/vitals"
 	"github.com/coord-kv/coord/internal/protocol/room"
 )
 
@@ -33,7 +34,8 @@ func accounts(_ context.Context, x handler.Request, q *Query) (any, error) {
 }
 
 // nearLimits has the limit's name as the kind of a concern, and a higher limit as its count.
-func (h history) nearLimits(x handler.Request) (all []concern) {
+// If all the fullest accounts are near a limit, so may be others.
+func (h history) nearLimits(x handler.Request) (all []concern, complete bool) {
 	uses := map[string]room.AccountUse{}
 	if x.State().Access().Administers(x.Auth()) {
 		uses = h.FullestAccounts()
@@ -41,12 +43,15 @@ func (h history) nearLimits(x handler.Request) (all []concern) {
 		uses[own.Name] = x.Use(own.Name)
 	}
 
+	near, most := map[string]int{}, 0
 	for _, name := range slices.Sorted(maps.Keys(uses)) {
 		for _, g := range uses[name].Gauges() {
 			if g.Near() {
 				all = append(all, concern{Name: name, Kind: g.Name, Count: g.Raised(), Detail: g.Warning()})
+				near[g.Name]++
+				most = max(most, near[g.Name])
 			}
 		}
 	}
-	return all
+	return all, most < vitals.MaxFullest
 }

@@ -5,8 +5,11 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/protocol/room"
@@ -20,11 +23,14 @@ import (
 // concern is one reason why a service, queue, job, lock or account needs attention.
 type concern struct {
 	Name   string  `json:"name"`
-	Kind   string  `json:"kind"` // see ../ui/attention.js; for locks, deadlock or wait
+	Kind   string  `json:"kind"` // see ../ui/attention.js
 	Count  int64   `json:"count,omitempty"`
 	Since  op.Time `json:"since,omitzero"`
 	Detail string  `json:"detail,omitempty"` // the id of an item, or the token or status of a run
-	Token  op.Zxid `json:"token,omitempty"`  // of that item's delivery
+	Token  op.Zxid `json:"token,omitempty"`  // of that item's delivery, or that breaks the lock
+
+	Held  op.Time     `json:"held,omitzero"`   // since when a lock is held, if that is long
+	Cycle []spec.Wait `json:"cycle,omitempty"` // of a deadlock
 }
 
 const (
@@ -43,6 +49,9 @@ func (h history) attention(ctx context.Context, x handler.Request, q *Query) (an
 		names, kinds := map[string]bool{}, map[string]int{}
 		for _, c := range all {
 			names[c.Name] = true
+			for _, w := range c.Cycle {
+				names[w.Lock] = true
+			}
 			kinds[c.Kind]++
 			if kinds[c.Kind] <= q.Limit {
 				rows = append(rows, c)
@@ -51,21 +60,33 @@ func (h history) attention(ctx context.Context, x handler.Request, q *Query) (an
 		return map[string]any{"rows": rows, "more": len(all) - len(rows), "total": len(names), "partial": !complete}
 	}
 
-	down, complete := h.downServices(x)
-	down = slices.DeleteFunc(down, func(c concern) bool { return c.Since != 0 && int64(c.Since) <= q.Dismissed })
+	down, complete := h.downServices(x, maxChecked)
 	return map[string]any{
-		"services": report(down, complete), "queues": report(stuckQueues(ctx, x)),
-		"jobs": report(stuckJobs(ctx, x)), "locks": report(stuckLocks(ctx, x)), "accounts": report(h.nearLimits(x), true),
+		"services": report(withoutDismissed(down, q.Dismissed), complete), "queues": report(stuckQueues(ctx, x)),
+		"jobs": report(stuckJobs(ctx, x)), "locks": report(stuckLocks(ctx, x)), "accounts": report(h.nearLimits(x)),
 	}, nil
+}
+
+// withoutDismissed leaves out the losses that the user has seen. The list has the words TIME/NAME
+// for one service, and TIME for all, in Unix milliseconds. A later loss shows again.
+func withoutDismissed(down []concern, list string) []concern {
+	seen := map[string]int64{}
+	for word := range strings.FieldsSeq(list) {
+		at, name, _ := strings.Cut(word, "/")
+		ms, _ := strconv.ParseInt(at, 10, 64) // 0 hides nothing
+		seen[name] = max(seen[name], ms)
+	}
+	return slices.DeleteFunc(down, func(c concern) bool { return c.Since != 0 && int64(c.Since) <= max(seen[c.Name], seen[""]) })
 }
 
 func older(x handler.Request, t op.Time, age time.Duration) bool {
 	return t != 0 && x.Now().Sub(t.Std()) > age
 }
 
-// downServices lists the services without a usable instance, the latest loss first.
-func (h history) downServices(x handler.Request) (all []concern, complete bool) {
-	list, complete := ownNames(x, discovery.Dir, maxChecked)
+// downServices lists the services without a usable instance, the latest loss first. It checks
+// up to most services, and as many instances.
+func (h history) downServices(x handler.Request, most int) (all []concern, complete bool) {
+	list, complete := ownNames(x, discovery.Dir, most)
 	// The ACL of a service is gone with its node. A caller who passes both checks could list its name, or has a rule for it.
 	h.Past.Observe(x.State(), x.Now())
 	gone := h.Past.GoneServices(x.Now())
@@ -75,7 +96,7 @@ func (h history) downServices(x handler.Request) (all []concern, complete bool) 
 		}
 	}
 	slices.SortStableFunc(all, func(a, b concern) int { return cmp.Compare(b.Since, a.Since) })
-	left := maxChecked
+	left := most
 	for _, name := range list {
 		switch n, down := criticalOnly(x, op.Join(discovery.Dir, name), &left); {
 		case !down || discovery.CheckName(name) != nil:
@@ -138,7 +159,7 @@ func stuckQueues(ctx context.Context, x handler.Request) (all []concern, complet
 		}
 
 		if q.hung > 0 {
-			all = append(all, concern{name, "taken", q.hung, q.ReceivedSince, q.taken[0].ID, q.taken[0].Claim})
+			all = append(all, concern{Name: name, Kind: "taken", Count: q.hung, Since: q.ReceivedSince, Detail: q.taken[0].ID, Token: q.taken[0].Claim})
 		}
 		if q.Failed > 0 {
 			all = append(all, concern{Name: name, Kind: "failed", Count: q.Failed})
@@ -166,26 +187,6 @@ func stuckJobs(ctx context.Context, x handler.Request) (all []concern, complete 
 func nearQuota(x handler.Request, path string) bool {
 	u, _ := x.State().Usage(path)
 	return room.StateOf(u.Quota, u.Nodes, u.Bytes) >= room.NearlyFull
-}
-
-// stuckLocks looks for a deadlock and long waits among the five locks with the longest waits.
-// A long hold with a waiter counts too, because a waiter that asks again looks like a new one.
-func stuckLocks(ctx context.Context, x handler.Request) (all []concern, complete bool) {
-	if childCount(x, recipe.LocksDir) > maxChecked {
-		return nil, false
-	}
-	p, err := longestWaits(ctx, x, &Query{Limit: 5})
-	for _, w := range p.Deadlock {
-		all = append(all, concern{Name: w.Lock, Kind: "deadlock"})
-	}
-	for _, l := range p.Rows {
-		listed := slices.ContainsFunc(all, func(c concern) bool { return c.Name == l.Name })
-		hung := l.Slots == 0 && len(l.Holders.Rows) > 0 && older(x, l.Holders.Rows[0].Since, longHold)
-		if w := l.Waiters.Rows; !listed && len(w) > 0 && (hung || older(x, w[0].Since, longWait)) {
-			all = append(all, concern{Name: l.Name, Kind: "wait"})
-		}
-	}
-	return all, recipe.Unless(err, op.Denied) == nil
 }
 
 // childCount is for limits of work, and ignores the caller's rights.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"slices"
+	"reflect"
 	"testing"
 	"time"
 
@@ -53,7 +53,7 @@ func TestStuckQueuesAreCheap(t *testing.T) {
 	}
 	x := &counting{state: m.View()}
 	got, complete := stuckQueues(t.Context(), x)
-	if !slices.Equal(got, []concern{{Name: "jobs", Kind: "failed", Count: 1}}) || !complete || x.nodes > 110 {
+	if !reflect.DeepEqual(got, []concern{{Name: "jobs", Kind: "failed", Count: 1}}) || !complete || x.nodes > 110 {
 		t.Errorf("%d nodes were read, to find %+v (complete: %t)", x.nodes, got, complete)
 	}
 

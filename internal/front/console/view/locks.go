@@ -70,41 +70,92 @@ func inUse(x handler.Request, dir string, q *Query) ([]string, int, error) {
 	}), hidden, err
 }
 
-type lockPage struct {
-	page[contest]
-	Deadlock []spec.Wait `json:"deadlock,omitempty"`
-}
-
+// locks lists locks, the longest wait first. It reads only the wait queues of the page.
 func locks(ctx context.Context, x handler.Request, q *Query) (any, error) {
-	return longestWaits(ctx, x, q)
-}
-
-// longestWaits lists locks, the longest wait first. It reads only the wait queues of the page, and finds deadlocks among those.
-func longestWaits(ctx context.Context, x handler.Request, q *Query) (out lockPage, err error) {
 	list, hidden, err := inUse(x, recipe.LocksDir, q)
 	if err != nil {
-		return out, err
+		return nil, err
 	}
-	since := make(map[string]op.Time, len(list))
-	for _, name := range list {
-		since[name] = cmp.Or(x.State().Line(op.Join(recipe.LocksDir, name)).Since, math.MaxInt64)
-	}
-	slices.SortStableFunc(list, func(a, b string) int { return cmp.Compare(since[a], since[b]) })
-	var infos []*lock.Info
-	out.page, err = describe(cut(list, hidden, q), func(name string) (contest, error) {
+
+	sortByWait(x, list)
+	return describe(cut(list, hidden, q), func(name string) (contest, error) {
 		i, err := lock.Inspect(ctx, x, name)
 		if err != nil {
 			return contest{}, err
 		}
-		i.History, infos = nil, append(infos, i)
+		i.History = nil
 		return newContest(i, onlyFirst), nil
 	})
-	if cycles := lock.Deadlocks(infos); len(cycles) > 0 {
-		for _, w := range first(cycles[0], q.Limit) {
-			out.Deadlock = append(out.Deadlock, spec.Wait(w))
+}
+
+func sortByWait(x handler.Request, locks []string) {
+	since := make(map[string]op.Time, len(locks))
+	for _, name := range locks {
+		since[name] = cmp.Or(x.State().Line(op.Join(recipe.LocksDir, name)).Since, math.MaxInt64)
+	}
+	slices.SortStableFunc(locks, func(a, b string) int { return cmp.Compare(since[a], since[b]) })
+}
+
+// stuckLocks lists deadlocks, and then the long waits for other locks. A long hold with a waiter
+// counts too, because a waiter that asks again looks like a new one.
+func stuckLocks(ctx context.Context, x handler.Request) (all []concern, complete bool) {
+	list, complete := ownNames(x, recipe.LocksDir, maxChecked)
+	sortByWait(x, list)
+
+	var infos []*lock.Info
+	var waits []concern
+	tokens, left := map[string]op.Zxid{}, int64(maxChecked)
+	for _, name := range list {
+		dir := op.Join(recipe.LocksDir, name)
+		cost := childCount(x, dir)
+		if cost < 2 { // nobody waits
+			continue
+		}
+
+		line := x.State().Line(dir)
+		c := concern{Name: name, Kind: "wait", Count: int64(line.Waiting), Since: line.Since}
+		if cost > left { // a long line must not hide the next locks
+			complete = false
+		} else if i, err := lock.Inspect(ctx, x, name); err != nil {
+			complete = complete && recipe.Unless(err, op.Denied) == nil
+			continue
+		} else {
+			left -= cost
+			c = waitFor(x, i)
+			infos, tokens[name] = append(infos, i), c.Token
+		}
+		if c.Count > 0 && (c.Held != 0 || older(x, c.Since, longWait)) {
+			waits = append(waits, c)
 		}
 	}
-	return out, err
+
+	deadlocked := map[string]bool{}
+	for _, cycle := range lock.Deadlocks(infos) {
+		c := concern{Name: cycle[0].Lock, Kind: "deadlock", Token: tokens[cycle[0].Lock]}
+		for _, w := range cycle {
+			c.Cycle, deadlocked[w.Lock] = append(c.Cycle, spec.Wait(w)), true
+		}
+		all = append(all, c)
+	}
+	return append(all, slices.DeleteFunc(waits, func(c concern) bool { return deadlocked[c.Name] })...), complete
+}
+
+// waitFor describes the wait for a lock, whether or not it is long.
+func waitFor(x handler.Request, i *lock.Info) concern {
+	c := concern{Name: i.Name, Kind: "wait", Count: int64(len(i.Waiters)), Token: i.MinHoldOf}
+	if len(i.Waiters) > 0 {
+		c.Since = i.Waiters[0].Since
+	}
+	if i.Delayed != nil {
+		c.Token = i.Delayed.Token
+	}
+	if len(i.Holders) > 0 {
+		c.Token = i.Holders[0].Token
+		if i.Slots == 0 && older(x, i.Holders[0].Since, longHold) {
+			c.Held = i.Holders[0].Since
+		}
+	}
+	return c
 }
 
 func showLock(ctx context.Context, x handler.Request, q *Query) (any, error) {

@@ -17,6 +17,9 @@ func childrenFrom(x handler.Request, dir, from string, n int) (nodes []op.Node, 
 		}
 	}
 	res := x.State().Read(&op.Children{Path: dir, After: from, Limit: int32(n), WithStat: true}, x.Auth())
+	if res.Err != nil && slices.Contains(prefixDirs(x), dir) {
+		return readableChildren(x, dir, from, n), nil
+	}
 	if res.Err != nil {
 		return nodes, res.Err
 	}
@@ -36,9 +39,6 @@ func children(_ context.Context, x handler.Request, q *Query) (any, error) {
 		Next string  `json:"next,omitempty"`
 	}{Rows: []child{}}
 	nodes, err := childrenFrom(x, q.Name, q.From, q.Limit+1)
-	if err != nil && slices.Contains(prefixDirs(x), q.Name) {
-		nodes, err = readableChildren(x, q.Name, q.From, q.Limit+1), nil
-	}
 	if len(nodes) > q.Limit {
 		out.Next = op.Base(nodes[q.Limit].Path)
 	}

@@ -3,6 +3,7 @@ package view
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 
 	"github.com/coord-kv/coord/api/spec"
@@ -17,7 +18,7 @@ func (h history) services(ctx context.Context, x handler.Request, q *Query) (any
 	if err != nil {
 		return nil, err
 	}
-	down, _ := h.downServices(x)
+	down, _ := h.downServices(x, math.MaxInt)
 	for _, c := range down {
 		if c.Kind == "empty" {
 			all.Services = append(all.Services, spec.Service{Name: c.Name, Tags: []string{}})

@@ -22,35 +22,50 @@ type link struct {
 	Label  string `json:"label"`
 }
 
-const (
-	hitsOfKind  = 5
-	maxSearched = 20_000 // nodes of one request, or of each recipe
-)
+const maxSearched = 20_000 // nodes of one request, or of each recipe
 
-// search completes a path, and finds recipes and sessions by name. It leaves out what the caller may not read.
+// search completes a path, and finds recipes and sessions by name. It leaves out what the caller
+// may not read. The limit is for each kind, so that none hides another.
 func search(_ context.Context, x handler.Request, q *Query) (any, error) {
-	hits := []link{}
+	out := struct {
+		Rows    []link   `json:"rows"`
+		More    bool     `json:"more"`
+		Partial []string `json:"partial,omitempty"` // the kinds of which not all names were searched
+	}{Rows: []link{}}
+	add := func(screen, label string, names []string) {
+		out.More = out.More || len(names) > q.Limit
+		for _, name := range first(names, q.Limit) {
+			out.Rows = append(out.Rows, link{screen, name, label})
+		}
+	}
+
 	for _, kind := range []struct{ screen, dir, label string }{
 		{"locks", recipe.LocksDir, "Lock"}, {"elections", recipe.ElectionsDir, "Election"}, {"services", discovery.Dir, "Service"},
 		{"queues", queue.Dir, "Queue"}, {"jobs", once.Dir, "Job"}, {"config", appconfig.Dir, "Configuration"},
 	} {
-		list, _ := ownNames(x, kind.dir, maxSearched)
-		for _, name := range first(slices.DeleteFunc(list, func(name string) bool { return !q.matches(name) }), hitsOfKind) {
-			hits = append(hits, link{kind.screen, name, kind.label})
+		list, complete := ownNames(x, kind.dir, maxSearched)
+		add(kind.screen, kind.label, slices.DeleteFunc(list, func(name string) bool { return !q.matches(name) }))
+		if !complete {
+			out.Partial = append(out.Partial, strings.ToLower(kind.label)+"s")
 		}
 	}
+
 	dir, prefix := path.Split("/" + strings.TrimPrefix(strings.TrimSpace(q.Filter), "/"))
-	nodes, _ := childrenFrom(x, path.Clean(dir), prefix, hitsOfKind)
+	nodes, _ := childrenFrom(x, path.Clean(dir), prefix, q.Limit+1) // the text needn't be a path
+	var paths []string
 	for _, n := range nodes {
 		if strings.HasPrefix(op.Base(n.Path), prefix) {
-			hits = append(hits, link{"tree", n.Path, "Node"})
+			paths = append(paths, n.Path)
 		}
 	}
-	found, err := findSessions(x, &Query{Filter: q.Filter, Limit: hitsOfKind})
+	add("tree", "Node", paths)
+
+	found, err := findSessions(x, &Query{Filter: q.Filter, Limit: q.Limit})
 	for _, s := range found.Rows {
-		hits = append(hits, link{"sessions", s.ID.String(), "Session " + s.Name})
+		out.Rows = append(out.Rows, link{"sessions", s.ID.String(), "Session " + s.Name})
 	}
-	return hits, err
+	out.More = out.More || found.Total > q.Limit
+	return out, err
 }
 
 // position is where find continues. Its fields are those of the next Query.

@@ -25,8 +25,9 @@ type Query struct {
 	Limit  int      `json:"limit" min:"1" max:"200" default:"50"`
 	From   string   `json:"from"`  // first child
 	Since  *op.Zxid `json:"since"` // of events
+	Until  *op.Zxid `json:"until"`
 
-	Dismissed int64 `json:"dismissed" min:"0"` // in Unix milliseconds; leave out services that were gone by then
+	Dismissed string `json:"dismissed"` // lost services to leave out; see withoutDismissed
 }
 
 // matches reports whether one of the texts contains the filter, in any case.

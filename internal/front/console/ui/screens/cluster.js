@@ -1,28 +1,16 @@
 import { html, useMemo, useRef } from '../shared/preact.js'
 import { ApplicationWarnings } from '../attention.js'
-import { coord, prefix } from '../cli.js'
+import { coord } from '../cli.js'
 import { useCommands } from '../commands.js'
 import { Head } from '../dialogs.js'
 import { count, date, duration, milliseconds, plural, sentence, size } from '../format.js'
-import { clock, isRefusal, oldSince, useLive, view } from '../live.js'
-import { Facts, Flag, Missing, Name, Section } from '../parts.js'
-import { Store } from '../store.js'
+import { clock, isRefusal, oldSince, useLive } from '../live.js'
+import { Facts, Flag, Missing, Name, Section, Sign } from '../parts.js'
 import { Table } from '../table.js'
 import { Warning } from '../warning.js'
-import { LockFindings } from './locks.js'
 
 const verdicts = { healthy: 'Healthy', degraded: 'Degraded', no_quorum: 'No quorum', could_not_tell: 'Unclear' }
 const severity = (/** @type {Health} */ h) => (h.status === 'no_quorum' ? 'bad' : 'warn')
-const hostOf = (/** @type {Member | undefined} */ m) => m?.peer_addr.replace(/:\d+$/, '')
-
-/** Members don't know each other's client addresses, so these links assume that all hosts use the port of this page, and no proxy. */
-export const otherConsoles = new Store(/** @type {{name: string, url: string}[]} */ ([]))
-
-/** @param {Member[]} members */
-function rememberConsoles(members) {
-  const others = members.filter(m => !prefix && hostOf(m) !== hostOf(members.find(x => x.self)))
-  otherConsoles.set(others.map(m => ({ name: m.name, url: `${location.protocol}//${hostOf(m)}:${location.port}/ui/` })))
-}
 
 /**
  * A bar for each voter: the leader's is taller, that of a lost voter is an outline.
@@ -87,8 +75,10 @@ function IfItFails({ member, status }) {
     if (spare === 0) return 'Writes stop. Eventual reads go on.'
     return member.leader ? 'Writes pause for an election, about 1 s.' : 'Nothing stops.'
   }
-  const critical = member.up && !member.learner && spare <= 0
-  return html`<span class="outcome ${critical ? 'warn' : 'dim'}"><${Quorum} members=${status.members} leader=${status.leader} without=${member.name} />${outcome()}</span>`
+
+  // Outlines with few bars, or none, look like characters that the font lacks.
+  if (member.up && !member.learner && spare <= 0) return html`<span class="outcome warn"><${Sign} kind="warn" />${outcome()}</span>`
+  return html`<span class="outcome dim"><${Quorum} members=${status.members} leader=${status.leader} without=${member.name} />${outcome()}</span>`
 }
 
 /** @type {(member: Member, status: Status) => Content} */
@@ -183,19 +173,16 @@ function Standby({ of: s }) {
     <${Table} label="Voters of ZooKeeper" columns=${followed} rows=${s.servers} id=${(/** @type {StandbyServer} */ x) => String(x.id)} />`
 }
 
-/** @param {{health: Live<Health>, attention: Attention}} props */
-export function Cluster({ health, attention }) {
+/** @param {{health: Live<Health>}} props */
+export function Cluster({ health }) {
   /** @type {Live<Status>} */
   const { data: status, problem } = useLive('/ui/views/cluster')
-  const locks = useLive(attention.locks && view('locks', { limit: 5 })).data
   useCommands(
     { title: 'Show what is wrong', url: '/v1/cluster/health', coord: coord.status(), go: 'report, _, err := coord.Ask(ctx, client, spec.ShowHealth, &spec.HealthWait{})' },
     { title: 'Show the members as JSON', url: '/v1/cluster', coord: coord.statusAsJSON(), go: 'status, _, err := coord.Ask(ctx, client, spec.ShowCluster, &spec.None{})' },
   )
-  const applications = html`${locks && html`<${LockFindings} page=${locks} />`}<${ApplicationWarnings} attention=${attention} />`
-  if (!status) return html`<div class="pane"><${Head}>Cluster<//>${applications}<${Missing} problem=${problem} /></div>`
+  if (!status) return html`<div class="pane"><${Head}>Cluster<//><${ApplicationWarnings} /><${Missing} problem=${problem} /></div>`
   status.members.sort((a, b) => (a.name < b.name ? -1 : 1)) // as in the verdict
-  rememberConsoles(status.members)
   const voters = status.members.filter(m => !m.learner).length
   const findings = health.data?.findings ?? []
   const notes = findings.filter(f => f.severity === 'note')
@@ -207,7 +194,7 @@ export function Cluster({ health, attention }) {
   return html`<div class="pane">
     <${Head}>Cluster<//>
     <${HealthWarnings} findings=${findings.filter(f => f.severity !== 'note')} />
-    ${applications}
+    <${ApplicationWarnings} />
     ${status.standby && html`<${Standby} of=${status.standby} />`}
     <${Section} title="Members">
       ${plural(voters, 'voter')}, ${Math.floor(voters / 2) + 1} needed. Round trips are from ${status.name}.

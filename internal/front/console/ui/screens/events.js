@@ -1,45 +1,14 @@
-import { html, useLayoutEffect, useRef, useState } from '../shared/preact.js'
+import { html, useMemo } from '../shared/preact.js'
 import { coord } from '../cli.js'
 import { golang, useCommands } from '../commands.js'
 import { Head } from '../dialogs.js'
+import { useEvents, watchOf } from '../eventlog.js'
 import { date, plural, timeOfDay } from '../format.js'
-import { escapePath, follow, view } from '../live.js'
-import { Empty, Failure, Filter, Finding, Missing, Name, PathForm } from '../parts.js'
+import { escapePath } from '../live.js'
+import { Empty, Failure, Filter, Finding, Flag, Missing, Name, PathForm } from '../parts.js'
 import { places, Places, waysFrom } from '../places.js'
 import { go, href } from '../route.js'
 import { Table } from '../table.js'
-
-const limit = 200
-
-/** @typedef {{rows: (Change & {n: number})[], total: number, start?: string, next?: string, gap?: boolean, problem?: Problem}} Log */
-
-/**
- * Follows the events below a path. After a pause or a lost connection, it continues at its position. A new filter reads the
- * member's history again, so it also finds events that have left the screen.
- * @type {(path: string, filter: string, paused: boolean) => Log}
- */
-function useEvents(path, filter, paused) {
-  const log = useRef(/** @type {Log} */ ({ rows: [], total: 0 }))
-  const [, show] = useState(log.current)
-  const update = (/** @type {Partial<Log>} */ change) => show((log.current = { ...log.current, ...change }))
-  const applied = useRef(filter)
-  useLayoutEffect(() => {
-    if (paused) return
-    if (applied.current !== filter) update({ rows: [], total: 0, next: log.current.start })
-    applied.current = filter
-    return follow(
-      () => view('events', { name: path, filter, limit, since: log.current.next }),
-      (/** @type {Answer<Log>} */ { data, problem }) => {
-        if (problem?.code === 'history_gone' || problem?.code === 'cluster_changed') return update({ start: undefined, next: undefined, gap: true })
-        if (!data) return update({ problem })
-        const total = log.current.total + data.total
-        const rows = [...data.rows.map((e, i) => ({ ...e, n: total - i })), ...log.current.rows].slice(0, limit)
-        update({ rows, total, start: log.current.start ?? data.next, next: data.next, problem })
-      },
-    )
-  }, [filter, paused])
-  return log.current
-}
 
 /** @type {Column<Change>[]} */
 const columns = [
@@ -50,33 +19,57 @@ const columns = [
   { title: 'Data', class: 'm', cell: e => (e.omitted ? html`<i class="dim">value not available</i>` : e.data && html`<div class="cut dim">${e.data}</div>`) },
 ]
 
+/** @param {{after: string, until: string}} props */
+const Gap = ({ after, until }) => html`<p class="gap"><${Flag} kind="warn">
+  Events may be missing here: the member’s history no longer has those after position ${after}, up to ${until}.
+<//></p>`
+
+/** @param {{span: import('../eventlog.js').Span}} props */
+const Rows = ({ span: { rows, total } }) => rows.length > 0 && html`
+  <${Table} label="Events, newest first" columns=${columns} rows=${rows} id=${({ key = 0 }) => String(key)} />
+  ${total > rows.length && html`<p class="note gap">Not shown: ${plural(total - rows.length, 'older event')}. A filter searches them too.</p>`}`
+
 function Stream({ path = '' }) {
-  const [filter, setFilter] = useState('')
-  const [paused, setPaused] = useState(false)
-  const { rows, total, start, next, gap, problem } = useEvents(path, filter, paused)
+  const watch = useMemo(() => watchOf(path), [])
+  const { spans, more, problem, start, position } = useEvents(path, watch)
+  const [filter, paused] = [watch.filter.value, watch.paused.value]
   places.use()
-  const above = problem?.status === 403 && waysFrom(path).length > 0
-  const shown = paused ? rows.filter(e => `${e.path}\n${e.type}`.toLowerCase().includes(filter.trim().toLowerCase())) : rows
-  useCommands(!!next && {
-    title: 'Continue from here', url: `/v1/watch${escapePath(path)}?since=${next}`, stream: true, coord: coord.watch(path, next),
-    go: golang`events := client.Watch(ctx, ${path}, coord.Recursive(), coord.Since(${BigInt(next)}))`,
+  useCommands(!!position && {
+    title: 'Continue from here', url: `/v1/watch${escapePath(path)}?since=${position}`, stream: true, coord: coord.watch(path, position),
+    go: golang`events := client.Watch(ctx, ${path}, coord.Recursive(), coord.Since(${BigInt(position)}))`,
   })
+
+  const total = spans.reduce((sum, span) => sum + span.total, 0)
+  const endBefore = (i = 0) => spans[i + 1]?.next ?? start
+  const hasGap = (i = 0) => !more && spans[i].after !== endBefore(i)
+  const incomplete = spans.some((_, i) => hasGap(i))
+  const counted = more ? 'Reading the member’s history…'
+    : `${incomplete ? 'At least ' : ''}${plural(total, 'event')} after position ${start}${incomplete ? '; some may be missing' : ''}.`
+
+  function failure() {
+    if (problem?.status === 403 && waysFrom(path).length > 0) return html`<p class="dim pager">You may not watch this path, but you have rights below it.</p>`
+    if (problem?.code !== 'cluster_changed') return problem && html`<${Failure} problem=${problem} />`
+    return html`<${Finding} kind="warn" title="The member is behind this list"><p class="dim">The list continues when the member has reached position ${position}.</p><//>`
+  }
+  function nothing() {
+    if (problem) return problem.status === 403 && html`<${Places} screen="events" />`
+    if (!position || more) return html`<${Missing} />`
+    if (filter.trim()) return html`<${Empty} title="No event matches the filter${paused ? '' : ' yet'}" />`
+    return !incomplete && html`<${Empty} title="No event yet" command=${coord.set(path.replace(/\/?$/, '/hello'), 'world')} />`
+  }
+
   return html`
     <div class="tools">
       <${PathForm} label="Below this path" path=${path} button="Watch" onSubmit=${(to = '') => go('events', to)} />
-      <${Filter} label="Filter by path or event" value=${filter} onInput=${setFilter} />
-      <button class="btn ${paused ? 'main' : ''}" onClick=${() => setPaused(!paused)}>${paused ? 'Resume' : 'Pause'}</button>
-      ${next && html`<span class="note right">
-        ${paused ? `Paused at ${next}. Resume continues from there.` : `${plural(total, 'event')} after position ${start}${total > limit ? `; the newest ${limit} are shown` : ''}`}
-      </span>`}
+      <${Filter} label="Filter by path or event" value=${filter} onInput=${(text = '') => watch.filter.set(text)} />
+      <button class="btn ${paused ? 'main' : ''}" onClick=${() => watch.paused.set(!paused)}>${paused ? 'Resume' : 'Pause'}</button>
+      ${position && html`<span class="note right">${counted}${paused && ` Paused at ${position}. Resume continues from there.`}</span>`}
     </div>
-    ${gap && html`<${Finding} kind="warn" title="Some events are missing"><p class="dim">The member’s history no longer had them.</p><//>`}
-    ${above ? html`<p class="dim pager">You may not watch this path, but you have rights below it.</p>` : problem && html`<${Failure} problem=${problem} />`}
-    ${shown.length ? html`<${Table} label="Events, newest first" columns=${columns} rows=${shown} id=${({ n = 0 }) => String(n)} />`
-      : problem ? problem.status === 403 && html`<${Places} screen="events" />`
-      : !next ? html`<${Missing} />`
-      : filter ? html`<${Empty} title="No event matches the filter yet" />`
-      : html`<${Empty} title="No event yet" command=${coord.set(path.replace(/\/?$/, '/hello'), 'world')} />`}`
+    ${failure()}
+    ${!total && nothing()}
+    ${spans.map((span, i) => html`<div key=${span.after}>
+      <${Rows} span=${span} />${hasGap(i) && html`<${Gap} after=${endBefore(i)} until=${span.after} />`}
+    </div>`)}`
 }
 
 export const Events = ({ name = '' }) => html`<div class="pane events"><${Head}>Live events<//><${Stream} key=${name} path=${name.replace(/^\/?/, '/')} /></div>`

@@ -89,7 +89,8 @@ export function Files({ path = '', mayUpload = false }) {
   }
   return html`
     <div class="tools" role="group" aria-label="The subtree as a file">
-      ${['YAML', 'JSON'].map(f => html`<button class="btn" aria-label="Download as ${f}" disabled=${busy} onClick=${() => get(f.toLowerCase())}>↓ ${f}</button>`)}
+      ${['YAML', 'JSON'].map(f => html`<button class="btn" aria-label="Download as ${f}" disabled=${busy} onClick=${() => get(f.toLowerCase())}>
+        <svg class="arrow" width="10" height="10" aria-hidden="true"><path d="M5 0v9M1 5l4 4 4-4" fill="none" stroke="currentColor" stroke-width="1.4" /></svg> ${f}</button>`)}
       ${mayUpload && html`<${Action} onClick=${() => upload(path)}>Upload…<//>`}
     </div>
     <div role="alert">${problem && html`<${Failure} problem=${problem} />`}

@@ -1,4 +1,5 @@
 import { html, useState } from '../shared/preact.js'
+import { LockWarnings } from '../attention.js'
 import { coord } from '../cli.js'
 import { golang, useCommands } from '../commands.js'
 import { ask } from '../dialogs.js'
@@ -6,9 +7,7 @@ import { count, date } from '../format.js'
 import { clock, useLive, view } from '../live.js'
 import { Action, Age, Flag, Missing, Name } from '../parts.js'
 import { useMayForce } from '../rights.js'
-import { href } from '../route.js'
 import { DetailsHead, ListScreen } from '../table.js'
-import { Warning } from '../warning.js'
 import { History, Holder, WaitQueue } from './contest.js'
 
 const longWait = 5 * 60_000 // as in view/attention.go
@@ -25,19 +24,6 @@ const breaking = (name, token) => ({
   coord: coord.breakLock(name, token),
   go: golang`err := lock.Break(ctx, client, ${name}, ${BigInt(token)}, "your name")`,
 })
-
-/** @param {{page: LockPage}} props */
-export function LockFindings({ page: { rows, deadlock } }) {
-  clock.use()
-  const lock = deadlock ? rows.find(l => l.name === deadlock[0].lock) : rows.find(waitsLong)
-  if (!lock) return null
-  const link = (name = '') => html`<a href=${href('locks', name)}><bdi>${name}</bdi></a>`
-  const steps = [{ advice: deadlock ? 'Break one of the locks' : 'If the holder hangs, break the lock', command: coord.breakLock(lock.name, tokenOf(lock)) }]
-  const text = deadlock ? html`<b>Deadlock:</b>${deadlock.map(w => html` <bdi>${w.owner}</bdi> waits for ${link(w.lock)}.`)}`
-    : html`Lock ${link(lock.name)} has ${count(lock.waiters.total)} waiting, for up to ${age(lock.waiters)}.${
-      heldLong(lock) && html` It has been held for ${age(lock.holders)}.`}`
-  return html`<${Warning} kind=${deadlock ? 'bad' : 'warn'} ...${{ text, steps }} />`
-}
 
 function Break({ name = '', token = '', owner = '' }) {
   const confirm = () => ask({
@@ -67,6 +53,7 @@ function Details({ name = '' }) {
       ? html`<p><${Flag} kind="warn">${count(total)} clients hold this exclusive lock, because their naming schemes differ.<//></p>`
       : html`<p class="dim">Shared by ${count(total)} readers.</p>`)}
     ${holders.map(p => html`<${Holder} party=${p} label="Held by" token="Token">${mayBreak && total > 1 && html`<${Break} name=${name} token=${p.token} owner=${p.owner} />`}<//>`)}
+    ${total > holders.length && html`<p class="note pager">The first ${holders.length} of ${count(total)} holders. To see all, run <code>${coord.showLock(name)}</code></p>`}
     ${lock.delayed ? html`<p>The session of <bdi>${lock.delayed.owner}</bdi> was lost. Its lock delay lasts until ${date(lock.delayed.until)}.</p>`
       : !total && html`<p class="dim">${token ? `The minimum hold of token ${token} isn’t over.` : 'The lock is free.'}</p>`}
     <${WaitQueue} title="Wait queue" page=${lock.waiters} onMove=${setOffset} />
@@ -93,11 +80,12 @@ const list = {
     { title: 'Longest wait', width: 116, class: 'num', cell: l => html`<${Flag} kind=${waitsLong(l) && 'warn'}>${age(l.waiters)}<//>` },
   ],
   empty: { title: 'Nobody holds or waits for a lock in /locks', command: coord.exampleLock() },
-  Details, Findings: LockFindings,
+  Details, Findings: LockWarnings,
   note: () => html`Locks with a path outside /locks aren’t listed. To see one, run <code>${coord.showLock('PATH')}</code>`,
 }
 
 export function Locks() {
+  clock.use() // a wait becomes long without any change of the list
   useCommands({ title: 'List the locks', url: '/v1/locks', coord: coord.locks(), go: 'names := lock.Names(ctx, client)' })
   return html`<${ListScreen} ...${list} />`
 }

@@ -49,7 +49,7 @@ function Branch({ dir, level, selected }) {
   const [starts, setStarts] = useState(['']) // of this page, and of those that led to it
   /** @type {Live<{rows: Child[], next?: string}>} */
   const { data, problem } = useLive(view('children', { name: dir, from: starts[0], limit }))
-  places.use()
+  const known = places.use()
   const wanted = towards(dir, selected)
   useLayoutEffect(() => {
     const paged = data?.next || starts[0]
@@ -66,6 +66,7 @@ function Branch({ dir, level, selected }) {
     ${starts.length > 1 && extra('Earlier nodes', starts.slice(1))}
     ${rows.map(node => html`<${Item} key=${node.name} node=${node} path=${join(dir, node.name)} level=${level} selected=${selected} />`)}
     ${data?.next && extra(`Next ${limit} nodes`, [data.next, ...starts])}
+    ${problem?.status === 403 && level === 2 && known.total > known.rows.length && extra(`Only ${known.rows.length} of your ${count(known.total)} paths; search finds all`)}
     ${problem && !ways.length && extra(sentence(problem.detail))}`
 }
 
