@@ -8,7 +8,8 @@ import (
 func TestTransferToNamesake(t *testing.T) {
 	t.Parallel()
 	m := startMember(t)
-	leader, crashed, live, third := m.session("a"), m.session("b"), m.session("b"), m.session("b")
+	leader, crashed := m.session("a"), m.session("b")
+	live, third := m.session("b"), m.session("b")
 	m.do("POST", "/elections/e?candidate=a", "", leader...)
 	m.hold("/elections/e?candidate=b", crashed)
 	m.hold("/elections/e?candidate=b", live)
