@@ -231,6 +231,21 @@ func TestUndoOfBusyQueue(t *testing.T) {
 	p.announces("Restored", func() { p.confirm("Restore") })
 }
 
+// TestUndoOfJob: the passing of a job's period doesn't make an undo refuse.
+func TestUndoOfJob(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	m.runJob("backup", "ok")
+	m.do("DELETE", "/nodes/once/backup?recursive", "")
+
+	p := m.open("tree//once/backup")
+	opening("Undo…", "")(p)
+	p.see("dialog", "/once/backup/period")
+	p.announces("Restored", func() { p.confirm("Restore") })
+	p.visit("jobs/backup")
+	p.see(".details", "Done")
+}
+
 // TestKeyThatIsNoValue: the screen names such a key, and a save leaves its node alone.
 func TestKeyThatIsNoValue(t *testing.T) {
 	t.Parallel()

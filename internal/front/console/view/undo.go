@@ -7,8 +7,6 @@ import (
 	"slices"
 
 	"github.com/coord-kv/coord/internal/front/undo"
-	"github.com/coord-kv/coord/internal/recipe/queue"
-	"github.com/coord-kv/coord/op"
 )
 
 // PlanUndo returns what an undo changes. With in.Apply, it fails if the user has seen another
@@ -19,7 +17,9 @@ func PlanUndo(ctx context.Context, u *undo.Undo, in *Upload) (*Difference, error
 		for _, c := range changes {
 			list.add(c)
 			fmt.Fprintf(list.tag, "%x %x\n", sha256.Sum256(c.From), sha256.Sum256(c.To))
-			if !op.Within(c.Path, queue.Dir) { // the details of an item count its delay down
+
+			// The details of a creation come from the past, but delays and periods count down.
+			if c.Verb != "create" {
 				fmt.Fprintf(list.tag, "%q\n", c.Details)
 			}
 		}
