@@ -169,7 +169,7 @@ func TestConsoleViewsObeyRules(t *testing.T) {
 	queries := map[string]string{
 		"children": "name=/locks&from=private", "events": "name=/config/x&since=" + session.Zxid, "rights": "name=/x",
 		"search": "filter=priv", "session": "name=" + session.ID, "find": "filter=priv", "attention": "", "ephemerals": "name=/locks/private",
-		"quotas": "name=/queues/private-x",
+		"quotas": "name=/queues/private-x", "time_left": "name=" + session.ID,
 	}
 	for name := range view.All(nil) {
 		query, secret := cmp.Or(queries[name], "name=x"), "private"
@@ -178,6 +178,9 @@ func TestConsoleViewsObeyRules(t *testing.T) {
 		}
 		if name == "ephemerals" {
 			secret = `"sessions":1`
+		}
+		if name == "time_left" {
+			secret = "1h0m0s"
 		}
 		if name == "rights" {
 			secret = "cdrwa"

@@ -92,6 +92,9 @@ var notFromStatus = map[string]string{
 	"Unconfirmed": "the route",
 	"Platform":    "the route",
 
+	"Members.Restricted": "the route",
+	"Members.Socket":     "the route",
+
 	"Silent":           "the command",
 	"Members.Endpoint": "the command",
 	"Members.Silence":  "the command",

@@ -68,7 +68,7 @@ func TestHungRun(t *testing.T) {
 		d.shows(d.shell("coord once ls"), `
 JOB STATE RUN BY SINCE LAST RUN TOOK RESULT
 shop-backup running web-2 2000-…Z - - -
-shop-invoices done - - 2000-…Z …s exit code 1
+shop-invoices failed - - 2000-…Z …s exit code 1
 1 more not shown
 the last run of "shop-invoices" failed on web-1 at 2000-…Z: exit code 1
 the run of "shop-backup" is overdue…: coord rm /once/shop-backup/run`)
@@ -101,6 +101,15 @@ the run of "shop-d" in this period didn't finish`)
 		if strings.Contains(r.err, "shop-b") || strings.Contains(r.out, "failed on") {
 			d.Errorf("coord once ls: got %s, want no note on shop-b, and none in the table", r.show())
 		}
+	})
+}
+
+func TestLockListInPages(t *testing.T) {
+	runDrill(t, 1, nil, func(d *drill) {
+		d.createEach("/locks/a-%04d", 600)
+		d.lacks("coord locks ls", "deadlocks")
+		d.createEach("/locks/b-%04d", 600)
+		d.shows(d.shell("coord locks ls"), "deadlocks were checked only within each of 2 pages")
 	})
 }
 
