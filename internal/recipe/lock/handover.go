@@ -125,6 +125,10 @@ func planTransfer(ctx context.Context, r recipe.Reader, name, to, by string, tim
 		return nil, noCandidate(i.Dir, fmt.Sprintf("there is no candidate %q", to))
 	}
 	next, leads := line[at], i.Leader.Token != 0
+	if leads && at > 0 && line[0].Owner == to { // either may be the one that has crashed
+		return nil, noCandidate(i.Dir, fmt.Sprintf(
+			"both the leader and a newer candidate are called %q; to make that candidate the leader, transfer to %s, its session", to, next.Session))
+	}
 	txn := &op.Txn{If: []op.Op{&op.Check{Path: next.Path, If: op.Always}}}
 	if leads && at == 0 {
 		return txn, stillLeads(i)
