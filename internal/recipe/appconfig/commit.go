@@ -339,7 +339,8 @@ func (p *plan) change(x Change) *op.Error {
 		if _, leftOut := slices.BinarySearch(p.now.LeftOut, key); leftOut && want[key] != nil {
 			return &op.Error{
 				Code: op.NodeExists, Outcome: op.Refused, Path: op.Join(p.dir, key),
-				Detail: "a node with this name exists but isn't a value: it isn't text, or has children",
+				Detail: fmt.Sprintf("%s exists, but isn't a value: it isn't text, or has children. Delete that node first, or write text to it",
+					op.Join(p.dir, key)),
 			}
 		}
 		p.put(key, want[key])
