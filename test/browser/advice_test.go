@@ -76,13 +76,15 @@ func (c *machines) shell(line string, wantCode int) string {
 	return string(out)
 }
 
-// open shows the console of n1. Chromium can't be given a CA for one window.
-func (c *machines) open(fragment string) *page {
+func (c *machines) open(fragment string) *page { return c.openAt(1, fragment) }
+
+// openAt shows the console of a member. Chromium can't be given a CA for one window.
+func (c *machines) openAt(member int, fragment string) *page {
 	p := open(c.t, "about:blank")
 	if _, err := chromedp.Call(p.ctx, security.SetIgnoreCertificateErrors, security.SetIgnoreCertificateErrorsParams{Ignore: true}); err != nil {
 		c.t.Fatal(err)
 	}
-	p.do(chromedp.Navigate(c.url(1) + "/#" + fragment))
+	p.do(chromedp.Navigate(c.url(member) + "/#" + fragment))
 	return p
 }
 
@@ -102,6 +104,12 @@ func testOverTLS(c *machines) {
 	p.gone(".editor", "")
 
 	p.click("button", "As command")
+	p.see("dialog .note", "add --cacert")
+	curl := p.textOf("dialog code", "curl") + " -sS --cacert certs/ca.crt"
+	if got := c.shell(curl, 0); !strings.Contains(got, `"data":"new"`) {
+		c.t.Errorf("%s prints %q, want the data new", curl, got)
+	}
+	p.inspectBoth("commands-over-tls")
 	p.click("dialog button", "coord")
 	line := p.textOf("dialog code", "coord get /motd --endpoints "+c.url(1))
 	if got := c.shell(line, 0); strings.TrimSpace(got) != "new" {
@@ -120,6 +128,11 @@ func testAdvisedCommands(c *machines) {
 
 	c.start(3, "empty")
 	p.see(".finding", "n3 runs on an empty data directory")
+	empty := c.openAt(3, "")
+	empty.see("td", "Unknown: this data may be old")
+	empty.gone("td", "Nothing stops")
+	empty.see(".finding", "Not all applications were checked")
+	empty.inspectBoth("empty-member")
 	if out := c.shell("coord status --endpoints "+c.url(1), 2); !strings.Contains(out, line) {
 		c.t.Errorf("coord status doesn't advise %s:\n%s", line, out)
 	}

@@ -203,7 +203,7 @@ func TestDownloadFromOtherCluster(t *testing.T) {
 	t.Cleanup(proxy.Close)
 
 	p := open(t, proxy.URL+"/ui/#tree//shop")
-	p.click("button", "↓ YAML")
+	p.click("button:has(svg)", "YAML")
 	p.see(".finding", "There is no connection to this cluster")
 }
 

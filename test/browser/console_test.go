@@ -488,7 +488,11 @@ func TestMemberFails(t *testing.T) {
 	p.click("button", "Resume")
 	p.see("td", "paused")
 
+	members := open(t, c.Endpoints()[own])
+	members.see("td", "Nothing stops")
 	c.Kill(own)
+	members.see("td", "Unknown: this data may be old")
+	members.gone("td", "Nothing stops")
 	p.see(".old", "reconnecting. Put the client address of n")
 	p.see(".verdict", "Unknown")
 	p.inspect("old")

@@ -133,6 +133,17 @@ func TestOlderVersions(t *testing.T) {
 	p.see("[aria-label=Versions] ins mark", "02")
 	p.see("[aria-label=Versions] li", "Created")
 	p.gone("button", "Show older")
+
+	m.set("/big", strings.Repeat("\xff", 40<<10))
+	m.set("/big", strings.Repeat("\xff", 40<<10)+"\x03")
+	p.visit("tree//big")
+	p.see("h1", "big")
+	p.click("button", "Show versions")
+	p.see("[aria-label=Versions] li", "Not text: 40 KiB before, 40 KiB after")
+	p.gone(".diff", "")
+	p.inspectWidths("binary-versions")
+	p.click("button", "Compare as hex")
+	p.see("[aria-label=Versions] ins", "03")
 }
 
 // TestHistoryNamesDeletedNode: the undo of a deletion may need a higher path than the deleted one.
@@ -176,7 +187,7 @@ func TestCompareAgain(t *testing.T) {
 		t.Helper()
 		before := m.tree("")
 		p.click("dialog .tools button", button)
-		p.see("dialog .finding", "")
+		p.see("dialog .finding", "stop its writers, or run the command above")
 		if after := m.tree(""); after != before {
 			t.Errorf("%s: the tree was\n%s\nand is\n%s", button, before, after)
 		}

@@ -9,37 +9,38 @@ func TestTransferToNamesake(t *testing.T) {
 	t.Parallel()
 	m := startMember(t)
 	leader, crashed := m.session("a"), m.session("b")
-	live, third := m.session("b"), m.session("b")
+	chosen, newest := m.session("b"), m.session("b")
 	m.do("POST", "/elections/e?candidate=a", "", leader...)
 	m.hold("/elections/e?candidate=b", crashed)
-	m.hold("/elections/e?candidate=b", live)
-	m.hold("/elections/e?candidate=b", third)
+	m.hold("/elections/e?candidate=b", chosen)
+	m.hold("/elections/e?candidate=b", newest)
 
 	p := m.open("elections/e")
 	makeLeader := func(session []string) {
 		p.click("li:has([href='#sessions/"+session[1]+"']) button", "Make leader…")
-		p.see("dialog", "This is the one in session "+session[1])
 		p.see("dialog .copyable", "--to "+session[1])
 	}
-	makeLeader(live)
+	makeLeader(chosen)
+	p.see("dialog", "may have crashed: the newer session "+newest[1])
 	p.inspectBoth("namesake")
 	p.announces("The leader was asked to stop", func() { p.confirm("Transfer") })
 	p.see("tr", "Transfer pending")
 	p.see(".details", "The leader was asked to stop. b begins when")
 	p.inspectBoth("pending-transfer")
 
-	makeLeader(live)
+	makeLeader(chosen)
 	p.announces("Nothing has changed", func() { p.confirm("Transfer") })
 	m.do("DELETE", "/elections/e", "", leader...)
-	p.see(".holder", live[1])
+	p.see(".holder", chosen[1])
 	p.gone("main", "pending")
 
 	// Now the leader has the candidate's name.
-	makeLeader(third)
+	makeLeader(newest)
+	p.see("dialog", "This one has the newest session")
 	p.confirm("Transfer")
 	p.see(".details", "A transfer is pending")
-	m.do("DELETE", "/sessions/"+live[1], "")
-	p.see(".holder", third[1])
+	m.do("DELETE", "/sessions/"+chosen[1], "")
+	p.see(".holder", newest[1])
 }
 
 func TestSessionNamesWhatItHolds(t *testing.T) {

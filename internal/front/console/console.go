@@ -18,8 +18,8 @@
 // the leader's time if its node still has that, and otherwise the member's. Links to other members assume the same port.
 //
 // .ci/types checks the types with tsc. .ci/browser performs the actions in Chromium, and checks each screen with axe-core at 1440 and 400
-// pixels. With -screenshots DIR, it writes pictures into an existing folder. To update preact, htm or diff, install the new version with
-// npm in test/browser, and run copy-libraries there.
+// pixels. With -screenshots DIR, it writes pictures into an existing folder. To update preact, htm
+// or diff, install the new version with npm in test/browser, and run copy-libraries there.
 //
 // # What the views read
 //

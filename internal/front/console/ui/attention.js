@@ -107,7 +107,8 @@ function Warnings({ screen, noun, of }) {
 
 /** @param {{names: string}} props */
 const Unchecked = ({ names }) => names && html`<${Warning} kind="warn" text="Not all ${names} were checked.">
-  <p class="dim">There are too many for this check, or some couldn’t be read, so more may need attention. Their screens have a filter.</p>
+  <p class="dim">${names in failed ? 'The member couldn’t make this check, so some may need attention.'
+    : 'There are too many for this check, or some couldn’t be read, so more may need attention. Their screens have a filter.'}</p>
 <//>`
 
 export function LockWarnings() {

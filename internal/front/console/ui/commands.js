@@ -20,6 +20,12 @@ function curl(c) {
   ].filter(Boolean).join(' ')
 }
 
+/** Unlike coord, curl reads neither contexts, nor COORD_TOKEN_FILE and COORD_CACERT. */
+export const curlNote = () => [
+  authorization.value.startsWith('Bearer') && 'Set COORD_TOKEN to your token first.',
+  location.protocol === 'https:' && 'If the cluster has its own CA, add --cacert and the file of that certificate.',
+].filter(Boolean).join(' ')
+
 /** @type {Record<string, (c: Command) => string | undefined>} */
 export const languages = { curl, coord: c => c.coord, Go: c => c.go }
 

@@ -1,6 +1,6 @@
 // Dialogs. Each keeps what it was opened with, so a user confirms exactly what the dialog shows.
 import { html, useLayoutEffect, useRef, useState } from './shared/preact.js'
-import { languages, offered } from './commands.js'
+import { curlNote, languages, offered } from './commands.js'
 import { address, home, stranger } from './home.js'
 import { oldSince, refresh } from './live.js'
 import { Action, Choice, Copyable, Failure } from './parts.js'
@@ -50,6 +50,7 @@ function Commands({ commands }) {
         <${Choice} label="Language" options=${Object.keys(languages)} value=${language.value} onChange=${(l = '') => language.set(l)} />
         <button class="btn quiet right" onClick=${close}>Close</button>
       </div>
+      ${language.value === 'curl' && curlNote() && html`<p class="note pager">${curlNote()}</p>`}
       ${commands.map(c => write(c) && html`<section><h3>${c.title}</h3><${Copyable} text=${write(c)} /></section>`)}
     <//>`
 }

@@ -1,7 +1,7 @@
 // Shows how values change: by lines, and within the changed lines by words.
 import { html, useMemo, useState } from './shared/preact.js'
 import { asHex, bytesOf } from './data.js'
-import { count, plural } from './format.js'
+import { count, plural, size } from './format.js'
 import { KeyName } from './parts.js'
 import { common, compare } from './words.js'
 
@@ -120,13 +120,27 @@ export function Differences({ of: changes, label = 'Differences' }) {
   </p>`}`
 }
 
+// Characters of base64. Larger values are compared on request, because a history has many.
+const maxBinary = 1000
+
 /**
  * Compares the data of two nodes, as hex unless both are text. Equal data shows nothing.
  * @param {{from?: NodeValue, to?: NodeValue}} props
  */
-export const DataDifference = ({ from = {}, to = {} }) => useMemo(() => {
-  const binary = from.data_base64 || to.data_base64
-  const [a, b] = [from, to].map(value => (binary ? asHex(bytesOf(value)) : value.data) || null)
-  return a !== b && html`${binary && html`<p class="note">Not text, so shown as hex.</p>`}
-    <${Differences} of=${[{ key: '', from: a, to: b }]} />`
-}, [from.data, from.data_base64, to.data, to.data_base64])
+export function DataDifference({ from = {}, to = {} }) {
+  const [asked, setAsked] = useState(false)
+  return useMemo(() => {
+    if ((from.data || '') === (to.data || '') && from.data_base64 === to.data_base64) return null
+
+    const binary = from.data_base64 || to.data_base64
+    if (binary && !asked && [from, to].some(value => (value.data_base64 ?? value.data ?? '').length > maxBinary)) {
+      return html`<p class="note">
+        Not text: ${size(bytesOf(from).length)} before, ${size(bytesOf(to).length)} after.
+        ${' '}<button type="button" class="link" onClick=${() => setAsked(true)}>Compare as hex</button>
+      </p>`
+    }
+    const [a, b] = [from, to].map(value => (binary ? asHex(bytesOf(value)) : value.data) || null)
+    return html`${binary && html`<p class="note">Not text, so shown as hex.</p>`}
+      <${Differences} of=${[{ key: '', from: a, to: b }]} />`
+  }, [asked, from.data, from.data_base64, to.data, to.data_base64])
+}

@@ -119,7 +119,7 @@ type Contest = {
   delayed?: Party & { until: string }
   kept_after?: string
 }
-type Election = Contest & { value?: string; resigning?: boolean; successor?: string; namesakes: number[] }
+type Election = Contest & { value?: string; resigning?: boolean; successor?: string; namesakes: string[] }
 type Session = {
   id: string
   name: string

@@ -72,7 +72,8 @@ func isCut(data []byte) bool {
 func (l *changeList) finish(out *Difference) (*Difference, error) {
 	out.Changes, out.Tag = l.shown, fmt.Sprintf("%.16x", l.tag.Sum(nil))
 	if l.in.Apply != "" && l.in.Apply != out.Tag {
-		return nil, op.Errorf(op.PreconditionFailed, "the subtree has changed since the comparison. Nothing was changed.")
+		return nil, op.Errorf(op.PreconditionFailed, "the subtree has changed since the comparison. Nothing was changed. "+
+			"If it keeps changing, stop its writers, or run the command above.")
 	}
 	return out, nil
 }

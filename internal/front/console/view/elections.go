@@ -7,6 +7,7 @@ import (
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/lock"
+	"github.com/coord-kv/coord/op"
 )
 
 func elections(ctx context.Context, x handler.Request, q *Query) (any, error) {
@@ -28,18 +29,22 @@ func election(ctx context.Context, x handler.Request, q *Query) (any, error) {
 		Value     string `json:"value,omitempty"`
 		Resigning bool   `json:"resigning,omitempty"`
 		Successor string `json:"successor,omitempty"`
-		Namesakes []int  `json:"namesakes"` // for each waiter of the page, how many others have its name
+
+		// For each waiter of the page, the newest other session with its name, or 0.
+		Namesakes []op.SessionID `json:"namesakes"`
 	}{contest: newContest(&i.Info, q), Value: preview([]byte(i.Leader.Value)), Resigning: i.Resigning(), Successor: i.Successor()}
 	if len(out.Holders.Rows) > 0 {
 		out.Holders.Rows[0].Token = i.Leader.Token
 	}
 
-	named := map[string]int{}
-	for _, c := range slices.Concat(i.Holders, i.Waiters) {
-		named[c.Owner]++
-	}
-	for _, c := range out.Waiters.Rows {
-		out.Namesakes = append(out.Namesakes, named[c.Owner]-1)
+	line := slices.Concat(i.Holders, i.Waiters)
+	out.Namesakes = make([]op.SessionID, len(out.Waiters.Rows))
+	for n, w := range out.Waiters.Rows {
+		for _, c := range line {
+			if c.Owner == w.Owner && c.Session != w.Session {
+				out.Namesakes[n] = max(out.Namesakes[n], c.Session)
+			}
+		}
 	}
 	return out, nil
 }

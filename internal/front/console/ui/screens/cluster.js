@@ -31,7 +31,7 @@ export function Verdict({ data, problem, concerns, unchecked }) {
   if (isRefusal(problem)) return html`<a class="verdict" href="#access">Sign in to see the cluster’s health</a>`
   if (!data) return html`<span class="verdict dim">${problem?.detail ?? 'Checking the cluster…'}</span>`
   const colour = data.status === 'healthy' ? '' : severity(data)
-  const unknown = old && data.status !== 'no_quorum'
+  const unknown = old && (data.status === 'healthy' || data.status === 'degraded')
   return html`<a class="verdict" href="#cluster">
     <span class=${colour || 'dim'}><${Quorum} ...${data} /></span>
     <span class="cut">${unknown ? html`<b class="warn">Unknown:</b> was ${verdicts[data.status].toLowerCase()}`
@@ -67,6 +67,9 @@ function HealthWarnings({ findings }) {
 function IfItFails({ member, status }) {
   const voters = status.members.filter(m => !m.learner)
   const spare = voters.filter(m => m.up).length - Math.floor(voters.length / 2) - 1
+  const current = !oldSince.use() && !!status.leader
+  if (member.up && spare > 0 && !current) return html`<span class="outcome dim">Unknown: this data may be old.</span>`
+
   function outcome() {
     if (!member.up) return 'It is down already.'
     if (member.learner) return 'Nothing stops. It has no vote.'
@@ -83,7 +86,7 @@ function IfItFails({ member, status }) {
 
 /** @type {(member: Member, status: Status) => Content} */
 function role(m, status) {
-  if (m.up) return m.leader ? html`<b>Leader</b>` : m.learner ? 'Learner' : 'Follower'
+  if (m.up) return m.leader ? html`<b>Leader</b>` : m.learner ? 'Learner' : status.leader ? 'Follower' : 'Voter'
   const report = status.reports[m.id]
   // Without a report, the member was down when this one started.
   const since = report && (report.free ? `Since ${date(clock.value - report.age)}` : `Since before ${status.name} started`)

@@ -49,18 +49,23 @@ function outcome({ forced, unchanged }, leader) {
   return leader ? 'The leader was asked to stop' : 'That candidate leads next'
 }
 
+/** A session's id is the zxid that has opened it, in hex. */
+const opened = (session = '') => BigInt(session.replace('s-', '0x'))
+
+const Namesake = ({ own = '', other = '' }) => opened(other) > opened(own)
+  ? html`<p class="warn">This candidate, in session <code>${own}</code>, may have crashed: the newer session <code>${other}</code> has its name too.</p>`
+  : html`<p>Several candidates have this name. This one has the newest session, <code>${own}</code>.</p>`
+
 /**
  * If others have the candidate's name, its session tells them apart.
- * @type {(name: string, leader: Party | undefined, to: Party, namesakes: number) => void}
+ * @type {(name: string, leader: Party | undefined, to: Party, namesake: string) => void}
  */
-const confirmTransfer = (name, leader, to, namesakes) => ask({
+const confirmTransfer = (name, leader, to, namesake) => ask({
   title: `Make ${to.owner} the leader?`,
-  text: html`${namesakes > 0 && html`<p class="warn">
-      ${namesakes + 1} candidates have this name. This is the one in session <code>${to.session}</code>. After a crash and a restart, the live one has the newest session.
-    </p>`}
+  text: html`${namesake && html`<${Namesake} own=${to.session} other=${namesake} />`}
     ${leader && html`<bdi>${leader.owner}</bdi> is asked to stop, and the new term begins after that, unless the transfer has to be forced. `}
     The candidates in between go to the end of the wait queue.`,
-  button: 'Transfer', command: transfer(name, (namesakes && to.session) || to.owner),
+  button: 'Transfer', command: transfer(name, (namesake && to.session) || to.owner),
   outdated: 'The leader or the candidates have changed meanwhile', done: answer => outcome(answer, leader),
 
   // A transfer has no condition on the term. A leader that begins after this read is asked to stop

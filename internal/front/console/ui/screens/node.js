@@ -201,11 +201,11 @@ export function NodePane({ path = '' }) {
   return html`<div class="pane">
     <${Head}><span class="path">${crumbs}</span><//>
     ${versioned && html`<p class="dim belongs">A value of the <a href=${href('config', app)}>configuration of <bdi>${app}</bdi></a>. Each change makes a version.</p>`}
-    ${!node && html`<${Absent} path=${path} app=${app} may=${may} problem=${problem} />`}
     ${app === undefined ? null
       : editing ? html`<${Editor} path=${path} node=${node} app=${app} onClose=${closeEditor} />`
       : node && html`<div class="node"><div>
         <${Viewer} node=${node}><${Actions} node=${node} app=${app} may=${may} onEdit=${() => setEditing(true)} /><//>
         ${!node.stat.ephemeral_owner && html`<${History} path=${path} node=${node} />`}</div><${About} node=${node} may=${may} /></div>`}
+    ${!node && html`<${Absent} path=${path} app=${app} may=${may} problem=${problem} />`}
   </div>`
 }
