@@ -69,8 +69,8 @@ func (f *forward) switchTo(to *member) {
 	f.target, f.open = to, nil
 }
 
-// recordRequests lets the page collect in window.sent what it sends on new sockets from now on.
-const recordRequests = `(send => {
+// recordNewSockets lets the page collect in window.sent what it sends on new sockets from now on.
+const recordNewSockets = `(send => {
 	window.sent = []
 	const known = new Set()
 	WebSocket.prototype.send = function (message) {
@@ -104,7 +104,7 @@ func TestSwitchedForward(t *testing.T) {
 	p.edit("pool", "1")
 	p.click("button", "Review and save…")
 
-	eval[bool](p, recordRequests)
+	eval[bool](p, recordNewSockets)
 	f.switchTo(production)
 	p.see("dialog [role=status]", "Another cluster answers at this address: "+production.shortID())
 	p.see("dialog button:disabled", "Save")

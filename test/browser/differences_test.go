@@ -6,15 +6,6 @@ import (
 	"testing"
 )
 
-// inspectWidths is inspect on a laptop and on a phone.
-func (p *page) inspectWidths(name string) {
-	p.t.Helper()
-	p.resize(400, 800)
-	p.inspect(name + "-400")
-	p.resize(1280, 800)
-	p.inspect(name + "-1280")
-}
-
 // inView waits until an element can be seen without scrolling.
 func (p *page) inView(selector, text string) {
 	p.t.Helper()
@@ -46,7 +37,7 @@ func TestConflictShowsTheirLine(t *testing.T) {
 	p.click("button", "Save if still version 0")
 	p.inView("[aria-label='Their changes'] ins[data-line='66'] mark", "false")
 	p.see("[aria-label='Your save'] del[data-line='66'] mark", "false")
-	p.inspectWidths("conflict-line")
+	p.inspectBoth("conflict-line")
 
 	p.click("[aria-label='Their changes'] button", "63 equal lines")
 	p.see("[aria-label='Their changes'] [data-line='1']", "cache:")
@@ -94,13 +85,13 @@ func TestEachChangeCanBeSeen(t *testing.T) {
 		p.see("dialog ins", "/shop/n299")
 		p.click("dialog [aria-label='Show the whole value of /shop/z']", "")
 		p.inView("dialog .numbered", long)
-		p.inspectWidths(name)
+		p.inspectBoth(name)
 	}
 
 	opening("Upload…", "")(p)
 	p.compare(quote(file.String()))
 	p.see("dialog", "301 nodes to create")
-	p.inspectWidths("many-changes")
+	p.inspectBoth("many-changes")
 
 	// Further changes are never those of another comparison.
 	m.set("/shop/n000", "theirs")
@@ -141,7 +132,7 @@ func TestOlderVersions(t *testing.T) {
 	p.click("button", "Show versions")
 	p.see("[aria-label=Versions] li", "Not text: 40 KiB before, 40 KiB after")
 	p.gone(".diff", "")
-	p.inspectWidths("binary-versions")
+	p.inspectBoth("binary-versions")
 	p.click("button", "Compare as hex")
 	p.see("[aria-label=Versions] ins", "03")
 }
@@ -171,7 +162,7 @@ func TestHistoryNamesDeletedNode(t *testing.T) {
 		p.click("button", "Show versions")
 		p.see("[aria-label=Deletions] li", "Deleted/config/shop/a and others2 nodes")
 	}
-	p.inspectWidths("deleted-keys")
+	p.inspectBoth("deleted-keys")
 }
 
 // TestCompareAgain: a refused action changes nothing, shows the new difference in place, and then
@@ -191,7 +182,7 @@ func TestCompareAgain(t *testing.T) {
 		if after := m.tree(""); after != before {
 			t.Errorf("%s: the tree was\n%s\nand is\n%s", button, before, after)
 		}
-		p.inspectWidths("refused-" + button)
+		p.inspectBoth("refused-" + button)
 		p.click("dialog .tools button", again)
 		p.gone("dialog .finding", "")
 		p.see("dialog", shown)
@@ -218,7 +209,7 @@ func TestCompareAgain(t *testing.T) {
 	m.set("/n", "theirs")
 	refused("Delete", "Look again", "5 nodes")
 	p.see("dialog ins", "theirs")
-	p.inspectWidths("deletion-again")
+	p.inspectBoth("deletion-again")
 	p.fill("[name=retyped]", "n")
 	p.confirm("Delete")
 	p.gone("[role=treeitem]", "n")
@@ -266,7 +257,7 @@ func TestKeyThatIsNoValue(t *testing.T) {
 
 	p := m.open("config/shop")
 	p.see(".finding a[href='#tree//config/shop/logo']", "logo")
-	p.inspectWidths("no-value")
+	p.inspectBoth("no-value")
 	p.fill("[name=key]", "logo")
 	p.announces("logo exists already", func() { p.click("button", "Add") })
 
