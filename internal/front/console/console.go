@@ -37,10 +37,10 @@
 // shared cores:
 //
 //	screen                            median       slowest  received
-//	Locks                             258 ms       841 ms   20 KiB
-//	Tree, at one of 100,000 children  229 ms       585 ms   11 KiB
-//	Sessions                          151 ms       227 ms   9 KiB
-//	all others                        37 to 86 ms  163 ms   1 KiB or less, without the load
+//	Locks                             125 ms       137 ms   21 KiB
+//	Tree, at one of 100,000 children  95 ms        240 ms   10 KiB
+//	Sessions                          76 ms        103 ms   8 KiB
+//	all others                        27 to 52 ms  75 ms    3 KiB or less, without the load
 //
 // The table leaves out two periodic reads. Every screen checks what needs attention every 3 seconds. The cluster screen reads the load
 // every 10 seconds: 360 samples of about 90 bytes, once the member has run for an hour. TestBigRecipes measures jobs and queues.
