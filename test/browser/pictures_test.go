@@ -99,6 +99,9 @@ func pictureCluster(t *testing.T) {
 	p.until("/Down for [4-9]/.test(document.body.innerText)")
 	p.gone(".old", "")
 	p.advice("n3 is unreachable", "coord members replace")
+
+	// A reader's data directory is that of the package, and not a temporary one.
+	eval[string](p, element(".brief.open code span", "admin.sock")+".textContent = 'unix:/var/lib/coord/admin.sock'")
 	p.picture("console", 1440, 800)
 }
 

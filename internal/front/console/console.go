@@ -23,10 +23,13 @@
 //
 // # What the views read
 //
-//	attention           10,000 nodes of each kind (2,500 jobs) and 10,000 claims, among a team's own names; 10,000 holders and
-//	                    waiters of the locks that have a waiter. It reports a check that was cut short.
-//	queues, jobs        all names; 10,000 claims of each queue (200,000 for its details), but no delays of pushes; 2,500 jobs
-//	search              about 20,000 nodes in each request, until it has 9 matches, or 101 for more; the first 20,000 of each recipe
+//	attention           10,000 nodes of each kind (2,500 jobs) and 10,000 claims, among a team's own
+//	                    names; 10,000 holders and waiters of the locks that have a waiter. It
+//	                    reports a check that was cut short.
+//	queues, jobs        all names; 10,000 claims of each queue (200,000 for its details), but no
+//	                    delays of pushes; 2,500 jobs
+//	search              about 20,000 nodes in each request, until it has 9 matches, or 101 for more;
+//	                    the first 20,000 of each recipe
 //	events              100,000 in each request
 //	an account's paths  the first 200
 //
