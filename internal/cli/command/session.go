@@ -68,8 +68,9 @@ func (a *Invocation) InSessions(ctx context.Context, name string, ttl time.Durat
 func (a *Invocation) parting(ctx context.Context) (context.Context, context.CancelFunc) {
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
 	waits := a.onlyWaits
-	stop := context.AfterFunc(ctx, func() {
-		if sig := interruptOf(ctx); sig == syscall.SIGINT || (sig != 0 && waits) {
+	process := a.Cmd.Context() // ctx lacks the signal if something else has ended it first
+	stop := context.AfterFunc(process, func() {
+		if sig := interruptOf(process); sig == syscall.SIGINT || (sig != 0 && waits) {
 			cancel()
 		}
 	})

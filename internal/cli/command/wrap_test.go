@@ -54,6 +54,7 @@ func TestLostBeforeStart(t *testing.T) {
 			a := &Invocation{Cmd: &cobra.Command{}, Globals: &Globals{
 				Timeout: time.Minute, Quiet: true, Endpoints: cluster.Endpoints(), extra: []coord.Option{coord.WithDialer(cluster.Dialer())},
 			}}
+			a.Cmd.SetContext(t.Context())
 			a.IO.Out, a.IO.Err = &out, io.Discard
 			w := &WrapFlags{ttl: 600 * time.Millisecond}
 			setShortestTTL(w.ttl)
