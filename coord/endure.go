@@ -59,3 +59,10 @@ func (e *engine) endures() bool {
 func refusesClient(err error) bool {
 	return errors.Is(err, ErrDenied) || errors.Is(err, ErrUnauthenticated) || errors.Is(err, endpoint.TooOld)
 }
+
+// ReportGap implements recipe.GapReporter.
+func (c conn) ReportGap(why error) {
+	if report := c.t.e.onGap; report != nil {
+		report(why)
+	}
+}

@@ -8,6 +8,7 @@
 //	once        jobs that run once in a period
 //	discovery   services and their instances
 //	appconfig   the configuration of applications, with versions
+//	shard       shards that are spread over live workers
 //
 // The folders attempt, follow and waitqueue have steps that several recipes take, and recipetest runs recipes against a
 // state machine in all interleavings that a seed chooses.

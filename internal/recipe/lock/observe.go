@@ -46,7 +46,9 @@ func LeaderOf(ctx context.Context, r recipe.Reader, name string) (Leader, error)
 		}
 		check, err := r.Read(ctx, &op.Term{Dir: dir, Token: token}, op.ReadOptions{Level: op.Linearizable})
 		if err == nil {
-			return leaderIn(res, check.Zxid), nil
+			l := LastLeaderIn(res.Data, res.Stat)
+			l.Zxid = max(res.Zxid, check.Zxid)
+			return l, nil
 		}
 		if !errors.Is(err, &op.Error{Code: op.StaleToken}) {
 			return Leader{}, err
@@ -55,13 +57,18 @@ func LeaderOf(ctx context.Context, r recipe.Reader, name string) (Leader, error)
 	}
 }
 
-func leaderIn(res *op.Result, at op.Zxid) Leader {
+// LastLeaderIn returns the winner of the latest term, from the data and stat of an election's
+// directory. The term lasts while the winner's node exists.
+func LastLeaderIn(data []byte, stat *op.Stat) Leader {
 	var l leading
-	if json.Unmarshal(res.Data, &l) != nil {
-		l.ID = printable(res.Data)
+	if json.Unmarshal(data, &l) != nil {
+		l.ID = printable(data)
 	}
-	return Leader{l.ID, l.Value, res.Stat.Mzxid, l.Session, res.Stat.Mtime, max(res.Zxid, at), l.Node}
+	return Leader{ID: l.ID, Value: l.Value, Token: stat.Mzxid, Session: l.Session, Since: stat.Mtime, node: l.Node}
 }
+
+// Node returns the name of the leader's node in the election's directory.
+func (l *Leader) Node() string { return l.node }
 
 // Observer follows the leader of an election. Only one goroutine at a time may use it.
 type Observer struct {
