@@ -77,6 +77,7 @@ var experiments = []struct {
 	{greedyID, (*bench).greedy},
 	{floodID, (*bench).flood},
 	{queueID, (*bench).queueWorkers},
+	{shardsID, (*bench).shards},
 	{applicationID, (*bench).application},
 	{stormID, (*bench).storm},
 	{commandID, (*bench).commands},

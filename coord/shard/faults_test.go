@@ -71,7 +71,7 @@ func (s *schedule) killOne() {
 }
 
 func (s *schedule) freeze() {
-	session := s.sessionOf(s.anyWorker())
+	session := s.sessionOf(s.anyWorker()).ID()
 	s.Cluster.PauseSession(session)
 	time.Sleep(afterExpiry)
 	s.Cluster.ResumeSession(session)

@@ -41,7 +41,7 @@ type process struct {
 	result chan error
 
 	// Guarded by the fleet's mu.
-	session string
+	session *coord.Session
 	hangs   bool // its work ignores the end of its context
 	gaps    []error
 }
@@ -72,16 +72,16 @@ func newFleet(w *clustertest.World, count int) *fleet {
 }
 
 // start starts a worker with a client of its own.
-func (f *fleet) start(id string, opts ...coord.Option) *process {
+func (f *fleet) start(id string, opts ...coord.SessionOption) *process {
 	ctx, stop := context.WithCancel(f.Context())
 	p := &process{id: id, stop: stop, result: make(chan error, 1)}
 	f.workers[id] = p
 
-	keeper := f.Cluster.Client(f.T, opts...).Keeper(func(gap error) {
+	keeper := f.Cluster.Client(f.T).Keeper(func(gap error) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		p.gaps = append(p.gaps, gap)
-	}, coord.TTL(clustertest.TTL))
+	}, append(opts, coord.TTL(clustertest.TTL))...)
 	serve := func(ctx context.Context, term *shard.Term) error { return f.serve(ctx, p, term) }
 	go func() {
 		p.result <- shard.Keep(ctx, keeper, setName, f.count, serve, shard.Worker(id), shard.Value(id+":80"), shard.StopTimeout(stopTimeout))
@@ -126,7 +126,7 @@ func (f *fleet) begin(r *run) {
 			f.Errorf("shard %d: %s begins while %s still works", n, r.id, old.id)
 		}
 	}
-	f.latest[n], r.session = r, r.term.Session().ID()
+	f.latest[n], r.session = r, r.term.Session()
 	f.starts++
 }
 
@@ -149,11 +149,11 @@ func (f *fleet) drain(id string) {
 
 // kill lets a worker vanish without a word to the cluster.
 func (f *fleet) kill(id string) {
-	f.Cluster.PauseSession(f.sessionOf(id))
+	f.Cluster.PauseSession(f.sessionOf(id).ID())
 	f.drain(id)
 }
 
-func (f *fleet) sessionOf(id string) (session string) {
+func (f *fleet) sessionOf(id string) (session *coord.Session) {
 	f.locked(func() { session = f.workers[id].session })
 	return session
 }
