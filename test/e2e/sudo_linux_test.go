@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -9,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/coord-kv/coord/test/testenv"
 )
@@ -154,13 +157,27 @@ func TestDaemonOfAnotherUser(t *testing.T) {
 	t.Parallel()
 	c := startSteadyCluster(t, 1)
 
+	// start runs a script. A command that keeps the grant for a daemon wouldn't end by itself.
+	start := func(t *testing.T, name, grace, script string) *command {
+		r := c.withoutKill(t, "lock", name, "--ttl", "2m", "--grace", grace, "--", "sh", "-c", script)
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Second)
+		context.AfterFunc(ctx, func() { r.cmd.Process.Kill() })
+		t.Cleanup(func() {
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				t.Error("the command didn't end, so the test has killed it")
+			}
+			cancel()
+		})
+		return r
+	}
+
 	for _, test := range []struct{ name, grace, script string }{
 		{"setsid", "1h", "setsid -f " + sudoStep},
 		{"in the session of a job", "1h", `setsid -f -w sh -c "(` + quotedStep + ` &); sleep 1000"`},
 		{"nohup", "100ms", "(" + sudoStep + " &)"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			r := c.withoutKill(t, "lock", test.name, "--ttl", "2m", "--grace", test.grace, "--", "sh", "-c", test.script+"; exec sleep 1000")
+			r := start(t, test.name, test.grace, test.script+"; exec sleep 1000")
 			testenv.AwaitSurveys(t, r.step())
 			r.cmd.Process.Signal(syscall.SIGTERM)
 			r.says(143)
@@ -168,17 +185,23 @@ func TestDaemonOfAnotherUser(t *testing.T) {
 	}
 
 	const inSession = `setpriv --reuid 65534 sh -c 'sleep 1000 >&- 2>&- & echo $!'`
+
+	// A daemon that a survey finds before it detaches looks like the job of a stopped step, and keeps
+	// the grant. So the script suspends the supervisor while it starts one.
+	const betweenSurveys = `kill -STOP $PPID; until grep -q '^State:.T' /proc/$PPID/status; do sleep 0.01; done; ` +
+		inSession + `; kill -CONT $PPID`
+
 	for _, test := range []struct {
 		name, script string
 		code         int
 	}{
 		{"normal end", inSession, 0},
-		{"cleanup with nohup", inSession, 137},
+		{"cleanup with nohup", betweenSurveys, 137},
 		{"cleanup with setsid", "echo $(setsid -f " + sudoStep + ")", 137},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			script := fmt.Sprintf("%s; exit %d", test.script, test.code)
-			r := c.withoutKill(t, "lock", test.name, "--ttl", "2m", "--grace", "100ms", "--", "sh", "-c", script)
+			r := start(t, test.name, "100ms", script)
 			r.step()
 			r.says(test.code)
 		})

@@ -214,9 +214,9 @@ func (s *supervisor) markWork(since time.Duration) family {
 	return f
 }
 
-// markAtEnd marks the work that the program has left when it has exited.
-func (s *supervisor) markAtEnd() {
-	f := s.surveyNow() // first, because it notices a timeout
+// markAtEnd marks the work that the program has left. f is from a survey after its exit, which also
+// notices a timeout.
+func (s *supervisor) markAtEnd(f family) {
 	recently := s.lastLook - surveyInterval
 	explained := s.endFollowsInterrupt()
 	if s.status.Signaled() && !explained { // the end is the interrupt
@@ -233,7 +233,9 @@ func (s *supervisor) markAtEnd() {
 		case p.session == s.session && !p.otherUser: // it may be a daemon just before its setsid
 		case r.detached == 0, justDetached && r.programsChild == p.pid:
 			r.mark = work
-		case justDetached && reportsStop && r.detached > r.found && p.session == s.session: // a step of sudo
+		case justDetached && reportsStop && r.detached > r.found && p.session == s.session:
+			// A step of sudo. A server under nohup looks the same if a survey has found it before its
+			// parent exited, but a job beside the next holder does more harm than a kept grant.
 			r.mark = work
 		case explained: // a handler may have started a daemon
 		case justDetached, reportsStop && r.wasLongAwaited():

@@ -36,7 +36,7 @@ func (s *supervisor) end(why endReason, kill time.Duration) {
 	}
 
 	if why == byItself {
-		s.markAtEnd()
+		s.markAtEnd(s.surveyNow())
 	} else {
 		s.lookClosely()
 		s.markWork(s.lastLook)
