@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"math/rand/v2"
 	"time"
 
 	"github.com/coord-kv/coord/coord"
@@ -176,5 +177,54 @@ func ExampleInspect() {
 	fmt.Println(errors.Is(held.Unlock(ctx), lock.ErrNotHeld))
 	// Output:
 	// 0 hold it; host-1 had it until it was broken by alice
+	// true
+}
+
+const workerIDs, maxSkew = 1024, time.Second
+
+func takeWorkerID(ctx context.Context, s *coord.Session) (int, *lock.Held, error) {
+	for _, id := range rand.Perm(workerIDs) {
+		held, err := lock.New(s, fmt.Sprint("worker-id-", id)).TryLock(ctx)
+		if errors.Is(err, lock.ErrHeld) {
+			continue
+		} else if err != nil {
+			return 0, nil, err
+		}
+		time.Sleep(maxSkew) // the last holder's clock may be ahead of ours
+		return id, held, nil
+	}
+	return 0, nil, errors.New("all worker ids are taken")
+}
+
+// timestamp returns the time for the next Snowflake id.
+func timestamp(s *coord.Session, held *lock.Held) (time.Time, error) {
+	now := time.Now() // before the check
+	if held.Context().Err() != nil || !now.Before(s.ValidUntil()) {
+		return time.Time{}, lock.ErrNotHeld
+	}
+	return now, nil
+}
+
+// Each worker gets a small number of its own, and can use it only while it holds that number's lock.
+func Example_workerIDs() {
+	ctx := context.Background()
+	_, session, end := dial(ctx)
+	defer end()
+
+	_, held, err := takeWorkerID(ctx, session)
+	if err != nil {
+		log.Print(err)
+		return
+	}
+	_, err = timestamp(session, held)
+	fmt.Println(err)
+
+	if err := held.Unlock(ctx); err != nil {
+		log.Print(err)
+	}
+	_, err = timestamp(session, held)
+	fmt.Println(errors.Is(err, lock.ErrNotHeld))
+	// Output:
+	// <nil>
 	// true
 }
