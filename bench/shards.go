@@ -50,23 +50,26 @@ func (b *bench) rebalance(system, name string, count int) error {
 		return err
 	}
 
+	var join, leave float64
+	millis := series{}
 	before := s.cpu() + ownCPU()
 	for range b.repeats {
 		began := time.Now()
 		drain := f.start()
 		err := f.settle(shardWorkers + 1)
-		joined := time.Since(began)
+		join = millis.add("join", time.Since(began).Seconds()*1000)
 
 		began = time.Now()
 		drain()
 		if err = errors.Join(err, f.settle(shardWorkers)); err != nil {
 			return err
 		}
-		b.report.add(name+": settled after a join", "ms", system, joined.Seconds()*1000)
-		b.report.add(name+": settled after a drain", "ms", system, time.Since(began).Seconds()*1000)
+		leave = millis.add("drain", time.Since(began).Seconds()*1000)
 	}
 
 	spent := (s.cpu() + ownCPU() - before) / time.Duration(b.repeats)
+	b.report.add(name+": settled after a join", "ms", system, join)
+	b.report.add(name+": settled after a drain", "ms", system, leave)
 	b.report.add(name+": CPU of a join and a drain", "ms", system, spent.Seconds()*1000)
 	return nil
 }
