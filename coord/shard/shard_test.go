@@ -52,7 +52,7 @@ func TestWorkersThatKeepJoiningDontPreventTheStart(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		if f.runOf(0) == nil {
-			t.Error("no shard has started after 12 s of joins")
+			f.Error("no shard has started after 12 s of joins")
 		}
 		f.rest(soon, "the joins")
 	})
@@ -68,7 +68,7 @@ func TestStopOfAllWorkersStartsNothing(t *testing.T) {
 		time.Sleep(soon)
 		f.locked(func() {
 			if f.starts != 0 {
-				t.Errorf("%d shards have started while all workers stopped", f.starts)
+				f.Errorf("%d shards have started while all workers stopped", f.starts)
 			}
 		})
 	})
@@ -113,7 +113,7 @@ func TestSecondWorkerWithTheSameIDWaits(t *testing.T) {
 		time.Sleep(soon)
 		f.locked(func() {
 			if len(second.gaps) != 1 || !errors.Is(second.gaps[0], coord.ErrNodeExists) || f.starts != 0 {
-				t.Errorf("gaps = %v, with %d starts; want ErrNodeExists and none", second.gaps, f.starts)
+				f.Errorf("gaps = %v, with %d starts; want ErrNodeExists and none", second.gaps, f.starts)
 			}
 		})
 
@@ -145,10 +145,10 @@ func TestFailingShardPausesLonger(t *testing.T) {
 		})
 
 		if want := []int{1, 2, 4, 8, 16, 30, 30, 1}; !errors.Is(err, context.Canceled) || !slices.Equal(pauses, want) {
-			t.Errorf("Keep = %v, with pauses of %v s; want %v", err, pauses, want)
+			w.Errorf("Keep = %v, with pauses of %v s; want %v", err, pauses, want)
 		}
 		if want := `shards=orders shard=0 error="the disk is full"`; !strings.Contains(log.String(), want) {
-			t.Errorf("the log lacks %s:\n%s", want, &log)
+			w.Errorf("the log lacks %s:\n%s", want, &log)
 		}
 	})
 }
@@ -168,7 +168,7 @@ func TestStoppingOwnerCanStillWrite(t *testing.T) {
 
 		_, late := w.Client.Set(w.Context(), "/offset", nil, coord.Fenced(token))
 		if checkpoint != nil || !errors.Is(late, coord.ErrStaleToken) {
-			t.Errorf("the write while stopping: %v; afterwards: %v; want nil and ErrStaleToken", checkpoint, late)
+			w.Errorf("the write while stopping: %v; afterwards: %v; want nil and ErrStaleToken", checkpoint, late)
 		}
 	})
 }
@@ -187,7 +187,7 @@ func TestQuotaIsAGap(t *testing.T) {
 		f.wantStarts(soon, "a higher quota", 8)
 		f.locked(func() {
 			if len(p.gaps) != 3 || !errors.Is(p.gaps[1], coord.ErrQuotaExceeded) || p.gaps[2] != nil {
-				t.Errorf("gaps = %v, want nil, ErrQuotaExceeded and nil", p.gaps)
+				f.Errorf("gaps = %v, want nil, ErrQuotaExceeded and nil", p.gaps)
 			}
 		})
 	})
@@ -198,7 +198,7 @@ func TestWorkersRecoverFromDeletedNodes(t *testing.T) {
 		inFleet(t, 1, 8, func(f *fleet) {
 			f.startAll(3)
 			if err := f.Client.Delete(f.Context(), "/shards/orders"+path, coord.Recursive()); err != nil {
-				t.Fatal(err)
+				f.Fatal(err)
 			}
 			f.rest(2*soon, "the deletion of /shards/orders"+path)
 		})
@@ -209,9 +209,9 @@ func TestChangeOfCount(t *testing.T) {
 	inFleet(t, 1, 8, func(f *fleet) {
 		set := clustertest.Must(recipe.New(f.Client.Conn(), setName))
 		wantError := func(err error, code op.Code, text string) {
-			t.Helper()
+			f.Helper()
 			if !errors.Is(err, &op.Error{Code: code}) || !strings.Contains(err.Error(), text) {
-				t.Fatalf("error = %v, want %s with %q", err, code, text)
+				f.Fatalf("error = %v, want %s with %q", err, code, text)
 			}
 		}
 		wantError(set.Remove(f.Context()), op.NoNode, "no set")
@@ -226,13 +226,13 @@ func TestChangeOfCount(t *testing.T) {
 		wantError(set.Remove(f.Context()), op.NotEmpty, "still stopping")
 		f.drain("w0")
 		if err := set.Remove(f.Context()); err != nil {
-			t.Fatal(err)
+			f.Fatal(err)
 		}
 
 		f.count, f.latest = 16, make([]*run, 16)
 		f.startAll(2)
 		if got := f.table.Count(); got != 16 {
-			t.Errorf("Count() = %d, want 16", got)
+			f.Errorf("Count() = %d, want 16", got)
 		}
 	})
 }
@@ -244,7 +244,7 @@ func TestNodesOfOtherProgramsStay(t *testing.T) {
 			err := shard.Keep(w.Context(), w.Client.Keeper(nil), name, 8, nil)
 			removal := clustertest.Must(recipe.New(w.Client.Conn(), name)).Remove(w.Context())
 			if _, gone := w.Client.Get(w.Context(), path); !errors.Is(err, shard.ErrMismatch) || removal == nil || gone != nil {
-				t.Errorf("with %s: Keep = %v, Remove = %v, Get = %v; want ErrMismatch, an error and the node", path, err, removal, gone)
+				w.Errorf("with %s: Keep = %v, Remove = %v, Get = %v; want ErrMismatch, an error and the node", path, err, removal, gone)
 			}
 		}
 	})
@@ -266,7 +266,7 @@ func TestInvalidArguments(t *testing.T) {
 			{"a", 1, shard.Value("\xff"), "UTF-8"},
 		} {
 			if err := shard.Keep(w.Context(), w.Client.Keeper(nil), c.name, c.count, nil, c.option); err == nil || !strings.Contains(err.Error(), c.want) {
-				t.Errorf("Keep(%q, %d) = %v, want an error with %q", c.name, c.count, err, c.want)
+				w.Errorf("Keep(%q, %d) = %v, want an error with %q", c.name, c.count, err, c.want)
 			}
 		}
 	})

@@ -53,7 +53,8 @@ func TestPlanIsEvenWithFewestMoves(t *testing.T) {
 		workers, owners := randomSet(r)
 		planned := assign(workers, owners)
 
-		shares, total, kept := tally(planned), 0, 0
+		shares := tally(planned)
+		var total, kept int
 		for _, id := range workers {
 			if more := shares[id] - len(owners)/len(workers); more < 0 || more > 1 {
 				t.Fatalf("assign(%q, %q) = %q, want even shares", workers, owners, planned)

@@ -16,6 +16,7 @@ import (
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/internal/recipe/barrier"
 	"github.com/coord-kv/coord/internal/recipe/queue"
+	"github.com/coord-kv/coord/internal/recipe/shard"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -96,6 +97,8 @@ func limitTables(t *testing.T) map[string][][]any {
 			{"reason of a failure", byteCount(queue.MaxReason), "", "it is cut"},
 			{"priority of an item", queue.MaxPriority, "", op.BadRequest},
 			{"count of a latch", barrier.MaxCount, "", op.BadRequest},
+			{"shards of a set", shard.MaxCount, "", op.BadRequest},
+			{"value of a worker of shards", byteCount(shard.MaxValue), "", op.TooLarge},
 			{"keys of a configuration", appconfig.MaxKeys, "", op.TooLarge},
 			{"size of its keys and values", byteCount(appconfig.MaxBytes), "", op.TooLarge},
 			{"its versions", appconfig.KeptCount, "", "the oldest are deleted"},
