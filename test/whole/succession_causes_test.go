@@ -19,10 +19,10 @@ type cause struct {
 var causes = map[string]cause{
 	"program finishes":              {strike: func(*succession) {}},
 	"program is cancelled":          {strike: each(func(h *worker) { h.cancel() })},
-	"program shuts its client down": {each(func(h *worker) { go h.shutDown() }), []string{goRow, keeperRow}},
+	"program shuts its client down": {each(func(h *worker) { go h.shutDown() }), []string{goRow, keeperRow, shardRow}},
 	"program is killed":             {strike: each((*worker).kill)},
 	"program is cut off":            {strike: each((*worker).cutOff)},
-	"program reconnects":            {each((*worker).disconnect), []string{goRow, keeperRow, renewalRow, socketRow}},
+	"program reconnects":            {each((*worker).disconnect), []string{goRow, keeperRow, shardRow, renewalRow, socketRow}},
 
 	"member stops":              {strike: atMember(terminate, time.Second)},
 	"member crashes":            {strike: atMember(crash(false), time.Second)},
@@ -54,7 +54,7 @@ var causes = map[string]cause{
 	"item is failed and retried":        {strike: each((*worker).failAndRetry)},
 	"session is killed":                 {strike: each(func(h *worker) { h.administer("DELETE", "/v1/sessions/"+h.session, "") })},
 	"program releases early":            {each((*worker).releaseEarly), []string{renewalRow, holdRow, socketRow}},
-	"program is paused":                 {each((*worker).pause), []string{goRow, keeperRow, renewalRow, socketRow}},
+	"program is paused":                 {each((*worker).pause), []string{goRow, keeperRow, shardRow, renewalRow, socketRow}},
 	"proxy closes a hold":               {each((*worker).disconnect), []string{holdRow}},
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -18,6 +19,7 @@ import (
 	"github.com/coord-kv/coord/coord/lock"
 	"github.com/coord-kv/coord/coord/once"
 	"github.com/coord-kv/coord/coord/queue"
+	"github.com/coord-kv/coord/coord/shard"
 	"github.com/coord-kv/coord/test/holders"
 	"github.com/coord-kv/coord/test/workload"
 )
@@ -32,6 +34,7 @@ type row struct {
 const (
 	goRow      = "Go"
 	keeperRow  = "Go with a Keeper and a token file"
+	shardRow   = "Go with a shard"
 	renewalRow = "HTTP with renewals"
 	holdRow    = "HTTP with hold"
 	socketRow  = "WebSocket"
@@ -40,6 +43,7 @@ const (
 var rows = []row{
 	{goRow, []kind{mutex, term, onceRun, item}, (*worker).holdInGo},
 	{keeperRow, []kind{mutex, term, onceRun, item}, (*worker).holdWithKeeper},
+	{shardRow, []kind{term}, (*worker).holdShard},
 	{renewalRow, []kind{mutex, term, onceRun, item}, (*worker).holdByRenewals},
 	{holdRow, []kind{mutex, term}, (*worker).holdByConnection},
 	{socketRow, []kind{mutex, term}, (*worker).holdOnSocket},
@@ -87,18 +91,37 @@ func (h *worker) holdWithKeeper() {
 	})
 }
 
-func (h *worker) holdInSession(ctx context.Context, client *coord.Client, s *coord.Session) error {
-	return h.thing.do(ctx, s, "first", func(held context.Context) error {
-		defer h.cancel() // or the program would ask again
+const shardSet = "orders"
 
-		h.work(held, controls{
-			session: s.ID(), callers: pipelined,
-			shutDown: func() { client.Shutdown(h.ctx) },
-			upload:   func(path string) { s.Set(held, path, []byte(bulkValue)) },
-			download: func(path string) { s.Get(held, path) },
-		})
-		return errors.New("the successor must go on")
+// asOnlyShard makes an election that of the only shard of shardSet.
+func (t *thing) asOnlyShard() {
+	t.name = "/shards/" + shardSet + "/owners/0"
+	t.dir, t.url = t.name, "/v1/elections/"+url.PathEscape(t.name)
+}
+
+func (h *worker) holdShard() {
+	client := h.NewClient(h.Machines, coord.WithDialer(h.dial), coord.WithTokenFile(h.tokenFile))
+	defer client.Shutdown(context.Background())
+
+	shard.Keep(h.ctx, client.Keeper(nil), shardSet, 1, func(held context.Context, t *shard.Term) error {
+		return h.workInSession(held, client, t.Session())
+	}, shard.Worker("first"))
+}
+
+func (h *worker) holdInSession(ctx context.Context, client *coord.Client, s *coord.Session) error {
+	return h.thing.do(ctx, s, "first", func(held context.Context) error { return h.workInSession(held, client, s) })
+}
+
+func (h *worker) workInSession(held context.Context, client *coord.Client, s *coord.Session) error {
+	defer h.cancel() // or the program would ask again
+
+	h.work(held, controls{
+		session: s.ID(), callers: pipelined,
+		shutDown: func() { client.Shutdown(h.ctx) },
+		upload:   func(path string) { s.Set(held, path, []byte(bulkValue)) },
+		download: func(path string) { s.Get(held, path) },
 	})
+	return errors.New("the successor must go on")
 }
 
 // webHolder sends the HTTP requests of a holder.

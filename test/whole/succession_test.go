@@ -142,6 +142,9 @@ func (s *succession) addWorker(row string, k kind) {
 		succession: s, row: row, thing: s.newThing(k, len(s.workers)),
 		process: &program{host: s.newHost(), n: s.net}, done: make(chan struct{}),
 	}
+	if row == shardRow {
+		h.thing.asOnlyShard()
+	}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	s.workers = append(s.workers, h)
 }
