@@ -34,7 +34,7 @@ func Ask[In, Out any](ctx context.Context, c *Client, r spec.Route[In, Out], in 
 }
 
 // ask is the part of Ask that Go needn't compile for each route.
-func (c *Client) ask(ctx context.Context, r *spec.Info, in, out any, headers []http.Header) (*Answer, error) {
+func (c *Client) ask(ctx context.Context, r *spec.Info, in, out any, headers []http.Header) (_ *Answer, err error) {
 	q := newRequest(r, reflect.ValueOf(in).Elem())
 	for _, h := range headers {
 		maps.Copy(q.Header, h)
@@ -42,7 +42,10 @@ func (c *Client) ask(ctx context.Context, r *spec.Info, in, out any, headers []h
 	if r.Headers.HasKey() && !r.ManualKey && q.Header.Get(idempotencyKey) == "" {
 		q.Header.Set(idempotencyKey, rand.Text())
 	}
-	a, err := c.Do(ctx, q)
+
+	ctx, end := c.cfg.trace.begin(ctx, q.traced(r.Method+" "+r.Path))
+	defer func() { end(err) }()
+	a, err := c.do(ctx, q)
 	if _, notJSON := out.(*spec.None); err != nil || notJSON {
 		return a, err
 	}

@@ -18,11 +18,13 @@ func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
 // Download is like Do for a response of any length, such as that of spec.ExportSubtree: it returns the body unread. ctx
 // limits only the wait for a member that answers; Close ends the download, also during a Read.
 func (c *Client) Download(ctx context.Context, r *Request) (io.ReadCloser, error) {
+	ctx, end := c.cfg.trace.begin(ctx, r.traced(r.Method))
 	var body io.ReadCloser
 	_, err := c.failOver(ctx, r, 0, func(ctx context.Context, e endpoint.Endpoint, r *Request) (_ *Answer, err error) {
 		body, err = c.cfg.download(ctx, e, r)
 		return nil, err
 	})
+	end(err)
 	return body, err
 }
 

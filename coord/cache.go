@@ -92,7 +92,9 @@ func (t tree) Cache(ctx context.Context, path string, changed func(*Cache, []Cac
 			c.end(nil)
 		}
 	}()
+	ctx, end := conn{t}.Trace(ctx, "cache", path)
 	it, err := s.first(ctx)
+	end(err)
 	if err != nil {
 		return nil, err
 	}

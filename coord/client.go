@@ -169,7 +169,10 @@ func (c *Client) own(s *Session) bool {
 
 // Session opens a session. The end of ctx only stops the opening, not an open session. The session's Context has the
 // values of ctx.
-func (c *Client) Session(ctx context.Context, opts ...SessionOption) (*Session, error) {
+func (c *Client) Session(ctx context.Context, opts ...SessionOption) (_ *Session, err error) {
+	end := c.cfg.trace.beginRequest(ctx, "open_session", "")
+	defer func() { end(err) }()
+
 	s := newSession(ctx, c, opts)
 	if !c.own(s) {
 		s.e.close()

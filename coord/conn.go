@@ -23,11 +23,13 @@ func (c *Client) Conn() recipe.Conn { return conn{c.tree} }
 type conn struct{ t tree }
 
 var (
-	_ recipe.Awaiter    = conn{}
-	_ recipe.Endurer    = conn{}
-	_ recipe.Keyer      = conn{}
-	_ recipe.Forfeiter  = conn{}
-	_ recipe.Identifier = conn{}
+	_ recipe.Awaiter      = conn{}
+	_ recipe.Endurer      = conn{}
+	_ recipe.Keyer        = conn{}
+	_ recipe.Forfeiter    = conn{}
+	_ recipe.Identifier   = conn{}
+	_ recipe.Tracer       = conn{}
+	_ recipe.LossReporter = conn{}
 )
 
 func (c conn) Session() op.SessionID {

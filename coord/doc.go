@@ -77,6 +77,7 @@ package coord
 //	tree, txn, listing, cache                    the calls; call and consistency have their options
 //	types, contender, errors, state, stats       what calls return
 //	conn, copy, endure                           the interface of the recipes
+//	trace, loss                                  the hook of WithTrace, and the report of losses
 //
 //	engine, enginecalls, inbound, outbound       its state, entry points, reader and writer
 //	pipeline, holdback, backoff, rate            what to send and when, without I/O

@@ -71,6 +71,10 @@ type engine struct {
 	expiry  *time.Timer   // ends the engine when the session's deadline has passed
 	polled  bool          // the log says that a watch was refused
 
+	holdings map[*holding]bool // nil once the engine has ended
+	lost     bool              // it has ended without being closed
+	lostWith []string          // describes what it held then
+
 	enduring chan struct{} // wakes Endure at and after the session's deadline; nil unless that runs
 	onGap    func(error)   // of the session's Keeper; may be nil. Only the goroutine of Keeper.Run uses it
 }
@@ -88,7 +92,7 @@ func newEngine(values context.Context, cfg *config, open *frame.Open) *engine {
 	e := &engine{
 		cfg: cfg, life: life, end: end, open: open, born: time.Now(), done: make(chan struct{}), joined: make(chan struct{}),
 		wake: make(chan struct{}, 1), states: make(chan State, 1), p: newPipeline(open != nil), phase: Suspended,
-		behind: errNotConnected,
+		behind: errNotConnected, holdings: map[*holding]bool{},
 	}
 	e.work, e.stopWork = context.WithCancelCause(life)
 	if cfg.asleep != nil {
@@ -103,6 +107,7 @@ func (e *engine) signal() { wakeup.Signal(e.wake) }
 // run keeps a connection as long as one is wanted.
 func (e *engine) run() {
 	defer close(e.done)
+	defer e.logLoss()
 	defer close(e.states)
 	for e.life.Err() == nil {
 		if !e.wanted() {
@@ -356,6 +361,7 @@ func (e *engine) failLocked(why error) {
 		return
 	}
 	e.ended = why
+	e.countLoss()
 	if e.expiry != nil {
 		e.expiry.Stop()
 	}

@@ -38,8 +38,9 @@ func (e *engine) want(n int) {
 	e.signal()
 }
 
-// do sends a request, waits for the response, and counts it in the statistics.
+// do sends a request, waits for the response, and counts and traces it.
 func (e *engine) do(ctx context.Context, c *call) answer {
+	end := e.cfg.trace.beginRequest(ctx, c.o.Verb().String(), pathOf(c.o))
 	began := time.Now()
 	a := e.await(ctx, c)
 	e.cfg.counters.count(c.o.Verb(), a.err, time.Since(began))
@@ -47,6 +48,7 @@ func (e *engine) do(ctx context.Context, c *call) answer {
 		err.Path = cmp.Or(err.Path, pathOf(c.o))
 		errcode.ExplainMismatch(err, c.o)
 	}
+	end(a.err)
 	return a
 }
 
@@ -96,7 +98,7 @@ func (e *engine) submit(ctx context.Context, c *call) error {
 }
 
 // closeSession ends the session at the service after all its requests have been answered.
-func (e *engine) closeSession(ctx context.Context) error {
+func (e *engine) closeSession(ctx context.Context) (err error) {
 	e.mu.Lock()
 	if e.ended != nil {
 		e.mu.Unlock()
@@ -109,6 +111,9 @@ func (e *engine) closeSession(ctx context.Context) error {
 	e.signal()
 	bye := e.p.bye
 	e.mu.Unlock()
+
+	end := e.cfg.trace.beginRequest(ctx, "close_session", "")
+	defer func() { end(err) }()
 	select {
 	case a := <-bye.done:
 		return a.err

@@ -40,13 +40,22 @@ const idempotencyKey = "Idempotency-Key"
 func (r *Request) harmless() bool   { return r.Harmless || r.Method == http.MethodGet }
 func (r *Request) repeatable() bool { return r.harmless() || r.Header.Get(idempotencyKey) != "" }
 
+func (r *Request) waits() bool {
+	return r.Query.Has("wait") || r.Query.Has("since") || strings.HasPrefix(r.Path, "/v1/watch")
+}
+
+// traced describes the request for a Trace. The query is left out, because it may have users' data.
+func (r *Request) traced(operation string) Call {
+	return Call{Operation: operation, Name: r.Path, Wait: r.waits()}
+}
+
 // hedge returns how long one member may take before the request is also sent to the next one. 0 means never: only a
 // request that has the same effect when it is repeated, and that waits for nothing itself, may be sent to two members.
 func (r *Request) hedge() time.Duration {
 	keyed := r.repeatable() && (strings.HasPrefix(r.Path, "/v1/nodes") || r.Path == "/v1/txn")
 	renews := r.Harmless && strings.HasSuffix(r.Path, "/keepalive")
 	twice := r.Method == http.MethodGet || keyed || renews
-	if !twice || r.Query.Has("wait") || r.Query.Has("since") || strings.HasPrefix(r.Path, "/v1/watch") {
+	if !twice || r.waits() {
 		return 0
 	}
 	return hedgeDelay

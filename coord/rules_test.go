@@ -553,7 +553,7 @@ func (r rule) run(x *trial, wire *tripwire, outageAt int, work func(cancel func(
 // TestRulesCoverAll: every exported function that takes a context is in the table, unless it doesn't use the cluster.
 func TestRulesCoverAll(t *testing.T) {
 	covered := strings.Fields("coord.WithPosition coord.Position coord.ReceivePosition coord.tree.SendPosition " +
-		"fence.TokenOf fence.Memory.Pass fence.File.Pass")
+		"fence.TokenOf fence.Memory.Pass fence.File.Pass coordprom.Histograms.Trace")
 	for _, r := range rules {
 		covered = append(covered, strings.Fields(r.covers)...)
 	}

@@ -1,10 +1,11 @@
 package coord
 
 import (
-	"errors"
 	"sync/atomic"
 	"time"
 
+	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -16,6 +17,11 @@ type Stats struct {
 	Watches     int            // open watches
 	Sessions    map[Phase]int  // open sessions by phase
 	Requests    []RequestStats // finished requests by operation and outcome
+
+	// Lost counts losses by kind: "session", "lock" (also of a
+	// semaphore), "term", "membership", "registration", "item", "run" and "barrier". What a lost
+	// session held counts too. A term that is resigned in time after a transfer doesn't.
+	Lost map[string]uint64
 }
 
 // RequestStats counts the finished requests with the same operation and outcome.
@@ -26,33 +32,27 @@ type RequestStats struct {
 	Total     time.Duration // sum of their durations, including the wait for members and connections
 }
 
-// outcomes has the names of the outcomes. The index is that of the counter; done stands for success, which has no Error.
-var outcomes = [...]string{Refused: "refused", Decided: "decided", Unknown: "unknown", done: "done"}
-
-const done = max(Refused, Decided, Unknown) + 1
-
 // counters has the counters of a Client and its sessions. It is safe for concurrent use.
 type counters struct {
 	connections atomic.Uint64
-	requests    [][len(outcomes)]tally // by verb
+	requests    [][len(errcode.OutcomeNames)]tally // by verb
+	lost        map[recipe.Kind]*atomic.Uint64     // its keys never change
 }
 
 type tally struct{ count, nanos atomic.Uint64 }
 
 func newCounters() *counters {
 	verbs := op.Verbs()
-	return &counters{requests: make([][len(outcomes)]tally, verbs[len(verbs)-1]+1)}
+	n := &counters{requests: make([][len(errcode.OutcomeNames)]tally, verbs[len(verbs)-1]+1), lost: map[recipe.Kind]*atomic.Uint64{}}
+	for _, kind := range append(recipe.Kinds[:], kindSession) {
+		n.lost[kind] = new(atomic.Uint64)
+	}
+	return n
 }
 
 // count counts a finished request.
 func (n *counters) count(v op.Verb, err error, took time.Duration) {
-	outcome := done
-	if e, ok := errors.AsType[*Error](err); ok {
-		outcome = e.Outcome
-	} else if err != nil {
-		outcome = Refused
-	}
-	t := &n.requests[v][outcome]
+	t := &n.requests[v][errcode.OutcomeOf(err)]
 	t.count.Add(1)
 	t.nanos.Add(uint64(took))
 }
@@ -62,7 +62,7 @@ func (n *counters) stats() (list []RequestStats) {
 		for o := range n.requests[v] {
 			t := &n.requests[v][o]
 			if count := t.count.Load(); count > 0 {
-				list = append(list, RequestStats{op.Verb(v).String(), outcomes[o], count, time.Duration(t.nanos.Load())})
+				list = append(list, RequestStats{op.Verb(v).String(), errcode.OutcomeNames[o], count, time.Duration(t.nanos.Load())})
 			}
 		}
 	}
@@ -73,7 +73,10 @@ func (n *counters) stats() (list []RequestStats) {
 func (c *Client) Stats() Stats {
 	s := Stats{
 		Connections: c.cfg.counters.connections.Load(), Requests: c.cfg.counters.stats(),
-		Sessions: map[Phase]int{Connected: 0, Suspended: 0},
+		Sessions: map[Phase]int{Connected: 0, Suspended: 0}, Lost: map[string]uint64{},
+	}
+	for kind, n := range c.cfg.counters.lost {
+		s.Lost[string(kind)] = n.Load()
 	}
 	c.e.addTo(&s)
 	c.mu.Lock()

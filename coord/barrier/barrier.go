@@ -9,6 +9,7 @@ import (
 	"github.com/coord-kv/coord/coord/internal/background"
 	"github.com/coord-kv/coord/coord/internal/following"
 	"github.com/coord-kv/coord/coord/internal/hold"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/barrier"
 	"github.com/coord-kv/coord/op"
 )
@@ -24,15 +25,16 @@ var linearizable = op.ReadOptions{Level: op.Linearizable}
 // Barrier makes clients wait while it is closed. It doesn't depend on the client that has closed it, and needs no
 // session. It is safe for concurrent use.
 type Barrier struct {
-	via Via
-	b   *barrier.Barrier
-	err error
+	via  Via
+	name string
+	b    *barrier.Barrier
+	err  error
 }
 
 // New returns the barrier with this name, which is one path segment. An invalid name is reported by the methods.
 func New(via Via, name string) *Barrier {
 	b, err := barrier.New(via.Conn(), name)
-	return &Barrier{via, b, err}
+	return &Barrier{via, name, b, err}
 }
 
 // Close closes the barrier. It does nothing if the barrier is already closed.
@@ -54,7 +56,15 @@ func (b *Barrier) Closed(ctx context.Context) (closed bool, err error) {
 // Wait waits until the barrier is lifted, even if it is closed again at once. It returns at once if the barrier isn't closed. The
 // error is ctx's, or the reason why the Client or Session has ended.
 func (b *Barrier) Wait(ctx context.Context) error {
-	return b.do(func() error { return following.Why(b.via.Conn(), b.b.Wait(ctx)) })
+	return b.do(func() error { return traceWait(ctx, b.via, "barrier", b.name, b.b.Wait) })
+}
+
+// traceWait calls wait, and reports it to the client's Trace.
+func traceWait(ctx context.Context, via Via, operation, name string, wait func(context.Context) error) error {
+	ctx, end := recipe.Trace(ctx, via.Conn(), operation, name)
+	err := following.Why(via.Conn(), wait(ctx))
+	end(err)
+	return err
 }
 
 func (b *Barrier) do(f func() error) error {
@@ -69,15 +79,16 @@ const MaxCount = barrier.MaxCount
 
 // Latch opens when it has been counted down to zero, and stays open. It is safe for concurrent use.
 type Latch struct {
-	via Via
-	l   *barrier.Latch
-	err error
+	via  Via
+	name string
+	l    *barrier.Latch
+	err  error
 }
 
 // NewLatch returns the latch with this name, which is one path segment. An invalid name is reported by the methods.
 func NewLatch(via Via, name string) *Latch {
 	l, err := barrier.NewLatch(via.Conn(), name)
-	return &Latch{via, l, err}
+	return &Latch{via, name, l, err}
 }
 
 // Set creates the latch with the number n, from 1 to MaxCount. If the latch already exists with this number, nothing
@@ -115,8 +126,10 @@ func (l *Latch) Wait(ctx context.Context) error {
 	if l.err != nil {
 		return l.err
 	}
-	_, err := l.l.Wait(ctx)
-	return following.Why(l.via.Conn(), err)
+	return traceWait(ctx, l.via, "latch", l.name, func(ctx context.Context) error {
+		_, err := l.l.Wait(ctx)
+		return err
+	})
 }
 
 // Delete deletes the latch, so that it can be set again. The error is ErrNotSet if it doesn't exist, or coord.ErrTooLarge
@@ -134,16 +147,17 @@ var ErrNotIn error = &coord.Error{Code: op.NotHolder}
 // Double is a double barrier for a fixed number of participants, each with its own session. Only one goroutine at a
 // time may use it.
 type Double struct {
-	s   *coord.Session
-	d   *barrier.Double
-	err error
+	s    *coord.Session
+	name string
+	d    *barrier.Double
+	err  error
 }
 
 // NewDouble returns the double barrier with this name, which is one path segment, for n participants. All must pass the
 // same n, which is at least 1. An invalid name or number is reported by Enter.
 func NewDouble(s *coord.Session, name string, n int) *Double {
 	d, err := barrier.NewDouble(s.Conn(), name, n)
-	return &Double{s, d, err}
+	return &Double{s, name, d, err}
 }
 
 // Enter waits until n participants have entered. More than n can enter before the round begins. A participant that
@@ -154,10 +168,14 @@ func (d *Double) Enter(ctx context.Context) error {
 	if d.err != nil {
 		return d.err
 	}
+	return traceWait(ctx, d.s, "barrier_enter", d.name, d.enter)
+}
+
+func (d *Double) enter(ctx context.Context) error {
 	_, err := background.Obtain(ctx, d.s.Conn(), func(ctx context.Context) (*barrier.Double, error) {
 		return d.d, d.d.Enter(ctx)
 	}, func(ctx context.Context, d *barrier.Double) error { return d.Quit(ctx) })
-	return following.Why(d.s.Conn(), err)
+	return err
 }
 
 // Leave waits until all participants have left or their sessions have ended. Call it after Enter has returned nil;
@@ -167,13 +185,17 @@ func (d *Double) Leave(ctx context.Context) error {
 	if d.err != nil {
 		return d.err
 	}
-	return following.Why(d.s.Conn(), background.Finish(ctx, d.s.Conn(), func(endless context.Context) error {
+	return traceWait(ctx, d.s, "barrier_leave", d.name, d.leave)
+}
+
+func (d *Double) leave(ctx context.Context) error {
+	return background.Finish(ctx, d.s.Conn(), func(endless context.Context) error {
 		err := d.d.Leave(ctx)
 		if err != nil && ctx.Err() != nil {
 			err = errors.Join(err, d.d.Quit(endless))
 		}
 		return err
-	}))
+	})
 }
 
 // Do enters the barrier, calls f, and leaves. f's context ends with ctx, and when the session is lost or removed from the
@@ -183,7 +205,7 @@ func (d *Double) Do(ctx context.Context, f func(context.Context) error) (err err
 	if err := d.Enter(ctx); err != nil {
 		return err
 	}
-	in := hold.Watch(d.s.Conn(), d.d.Lost)
+	in := hold.Watch(d.s.Conn(), recipe.KindBarrier, d.name, d.d.Lost)
 	within, cancel := hold.Within(ctx, in.Context())
 	defer cancel()
 	defer func() {

@@ -271,8 +271,8 @@ func (v *Value[T]) source(t reflect.Type, b *binding) (texts func(reflect.Value,
 
 // next returns the next configuration. The first one after a restart is linearizable: when the call began, nothing newer
 // existed. If a configuration is older than the one before, another cluster has replaced the first one.
-func (v *Value[T]) next(deadline time.Time) (appconfig.Config, error) {
-	ctx, cancel := context.WithDeadline(v.ctx, deadline)
+func (v *Value[T]) next(ctx context.Context, deadline time.Time) (appconfig.Config, error) {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	began := time.Now()
 	c, _, err := v.follow.Next(ctx)
@@ -297,7 +297,9 @@ func (v *Value[T]) restart() {
 
 // begin gets the first configuration, which must be valid.
 func (v *Value[T]) begin(limit time.Duration) error {
-	c, err := v.next(time.Now().Add(limit))
+	ctx, end := recipe.Trace(v.ctx, v.conn, "config", v.name)
+	c, err := v.next(ctx, time.Now().Add(limit))
+	end(err)
 	if err != nil {
 		v.restart()
 		err = fmt.Errorf("config: couldn't read %s: %w", v.name, following.Why(v.conn, err))
@@ -352,7 +354,7 @@ func (v *Value[T]) advance() error {
 	} else if !time.Now().Before(due) {
 		return v.check()
 	}
-	c, err := v.next(due)
+	c, err := v.next(v.ctx, due)
 	switch {
 	case err == nil:
 		v.take(c)

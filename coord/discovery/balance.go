@@ -12,6 +12,7 @@ import (
 
 	"github.com/coord-kv/coord/coord/internal/following"
 	"github.com/coord-kv/coord/internal/base/wakeup"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
 )
 
@@ -95,15 +96,31 @@ func usable(list []*Instance) []*Instance {
 	return discovery.InUse(list, func(x *Instance) discovery.Status { return discovery.Status(x.Status) })
 }
 
-// Pick returns the next instance. The first call waits until the instances are known. The error is ErrNoInstance if
-// there is no usable instance. While the service can't be read, for example without the right, the error says why.
-func (b *Balancer) Pick(ctx context.Context) (Instance, error) {
-	b.begin.Do(func() { go b.follow() })
+// awaitInstances waits for the first result of the watch.
+func (b *Balancer) awaitInstances(ctx context.Context) (err error) {
+	select {
+	case <-b.known:
+		return nil
+	default:
+	}
+
+	ctx, end := recipe.Trace(ctx, b.c.Conn(), "discovery", b.service)
 	select {
 	case <-b.known:
 	case <-ctx.Done():
 		why := following.Explain(b.c.Conn())
-		return Instance{}, fmt.Errorf("discovery: the instances of %s are not known yet: %w%s", b.service, ctx.Err(), why)
+		err = fmt.Errorf("discovery: the instances of %s are not known yet: %w%s", b.service, ctx.Err(), why)
+	}
+	end(err)
+	return err
+}
+
+// Pick returns the next instance. The first call waits until the instances are known. The error is ErrNoInstance if
+// there is no usable instance. While the service can't be read, for example without the right, the error says why.
+func (b *Balancer) Pick(ctx context.Context) (Instance, error) {
+	b.begin.Do(func() { go b.follow() })
+	if err := b.awaitInstances(ctx); err != nil {
+		return Instance{}, err
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

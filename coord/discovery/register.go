@@ -139,7 +139,15 @@ func (o *registering) register(ctx context.Context, s *coord.Session, x Instance
 	r.made = made
 	r.written = now
 	r.ctx, r.end = context.WithCancelCause(s.Context())
-	r.tasks.Go(func() { r.oversee(s) })
+	report := r.conn.(recipe.LossReporter).Holding(recipe.KindRegistration, r.at.Service+"/"+r.at.ID)
+	r.tasks.Go(func() {
+		r.oversee(s)
+		if why := context.Cause(r.ctx); why != coord.ErrClosed {
+			report(why)
+		} else {
+			report(nil)
+		}
+	})
 	r.tasks.Go(func() { r.writeAll(s) })
 	for i := range r.checks {
 		r.tasks.Go(func() { r.check(i) })

@@ -97,7 +97,10 @@ func New(s *coord.Session, name string, opts ...Option) *Election {
 // Campaign makes the session a candidate, and returns when it is the leader. When ctx ends, Campaign withdraws the
 // candidate, in the background if need be, and the error matches ctx's error. If Transfer to another candidate removes
 // this one, it enters the wait queue again at the end.
-func (e *Election) Campaign(ctx context.Context) (*Term, error) {
+func (e *Election) Campaign(ctx context.Context) (_ *Term, err error) {
+	ctx, end := recipe.Trace(ctx, e.s.Conn(), "election", e.c.Name)
+	defer func() { end(err) }()
+
 	won, err := background.Obtain(ctx, e.s.Conn(), func(ctx context.Context) (*lock.Term, error) {
 		c := e.c
 		c.Grace = max(c.Grace, e.s.TTL())
@@ -113,7 +116,7 @@ func (e *Election) Campaign(ctx context.Context) (*Term, error) {
 	}
 	dir, err := recipe.Dir(recipe.ElectionsDir, e.c.Name)
 	token := coord.Token{Dir: dir, Zxid: won.Token, Term: true}
-	t := &Term{id: won.ID, token: token, won: won, hold: hold.Begin(e.s, won.Lost)}
+	t := &Term{id: won.ID, token: token, won: won, hold: hold.Begin(e.s, recipe.KindTerm, e.c.Name, won.Lost)}
 	background.CountGrant(t.Context())
 	return t, err
 }

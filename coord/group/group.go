@@ -118,7 +118,7 @@ func Join(ctx context.Context, s *coord.Session, name, id string, opts ...JoinOp
 		return nil, following.Why(s.Conn(), err)
 	}
 	lost := func(ctx context.Context) error { return g.Lost(ctx, at) }
-	return &Membership{g, at, hold.Begin(s, lost)}, nil
+	return &Membership{g, at, hold.Begin(s, recipe.KindMembership, name+"/"+id, lost)}, nil
 }
 
 // Keep keeps a member in a group until ctx ends, in one session after the other. Then it leaves, and returns the cause of

@@ -135,7 +135,13 @@ func (m *Mutex) TryLock(ctx context.Context) (*Held, error) {
 
 type taking = func(*lock.Lock, context.Context) (*lock.Grant, error)
 
-func (m *Mutex) take(ctx context.Context, how taking, scoped bool) (*Held, error) {
+// operations has the names of the waits in traces, by mode.
+var operations = [...]string{lock.Write: "lock", lock.Read: "read_lock", lock.Slot: "semaphore"}
+
+func (m *Mutex) take(ctx context.Context, how taking, scoped bool) (_ *Held, err error) {
+	ctx, end := recipe.Trace(ctx, m.s.Conn(), operations[m.spec.Mode], m.spec.Name)
+	defer func() { end(err) }()
+
 	g, err := background.Obtain(ctx, m.s.Conn(), func(ctx context.Context) (*lock.Grant, error) {
 		spec := m.specFor(ctx)
 		spec.Scoped = scoped
@@ -161,7 +167,7 @@ func (m *Mutex) specFor(ctx context.Context) lock.Spec {
 func (m *Mutex) held(g *lock.Grant, scoped bool) (*Held, error) {
 	dir, err := recipe.Dir(recipe.LocksDir, m.spec.Name)
 	t := coord.Token{Dir: dir, Zxid: g.Token, Shared: m.spec.Mode == lock.Read, Slots: m.spec.Slots}
-	h := &Held{name: m.spec.Name, token: t, grant: g, hold: hold.Begin(m.s, g.Lost)}
+	h := &Held{name: m.spec.Name, token: t, grant: g, hold: hold.Begin(m.s, recipe.KindLock, m.spec.Name, g.Lost)}
 	background.CountGrant(h.Context())
 	if m.spec.Delay > 0 {
 		background.CountDelay(m.s.Context(), h.Context())
@@ -253,7 +259,7 @@ func TryLockAll(ctx context.Context, locks ...*Mutex) ([]*Held, error) {
 
 type takingAll = func(context.Context, recipe.Conn, ...lock.Spec) ([]*lock.Grant, error)
 
-func takeAll(ctx context.Context, locks []*Mutex, how takingAll) ([]*Held, error) {
+func takeAll(ctx context.Context, locks []*Mutex, how takingAll) (_ []*Held, err error) {
 	for _, m := range locks {
 		if m.s != locks[0].s {
 			return nil, &coord.Error{Code: op.BadRequest, Detail: "the locks belong to different sessions"}
@@ -263,12 +269,15 @@ func takeAll(ctx context.Context, locks []*Mutex, how takingAll) ([]*Held, error
 		return nil, nil
 	}
 	c, mutexes := locks[0].s.Conn(), slices.Clone(locks)
+	ctx, end := recipe.Trace(ctx, c, "lock_all", locks[0].spec.Name)
+	defer func() { end(err) }()
+
 	grants, err := background.Obtain(ctx, c, func(ctx context.Context) ([]*lock.Grant, error) {
 		var specs []lock.Spec
 		for _, m := range mutexes {
 			specs = append(specs, m.specFor(ctx))
 		}
-		return how(ctx, c, specs...)
+		return how(ctx, recipe.ForCall(ctx, c), specs...)
 	}, func(ctx context.Context, grants []*lock.Grant) (err error) {
 		for _, g := range grants {
 			err = errors.Join(err, g.Undo(ctx))

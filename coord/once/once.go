@@ -67,6 +67,7 @@ func (e *notNow) As(target any) bool { return errors.As(e.t, target) }
 // Once is a job that runs once in a period. It needs no closing, and is safe for concurrent use.
 type Once struct {
 	s     *coord.Session
+	name  string
 	o     *once.Once
 	err   error
 	every time.Duration
@@ -92,7 +93,7 @@ func AtMostOnce() Option { return func(o *options) { o.atMostOnce = true } }
 // schedule, or the shortest gap of an uneven one: at least 1 ms, in whole milliseconds. An invalid
 // name or interval is reported by the methods.
 func New(s *coord.Session, name string, every time.Duration, opts ...Option) *Once {
-	o := &Once{s: s, every: every, conf: options{owner: s.ID()}}
+	o := &Once{s: s, name: name, every: every, conf: options{owner: s.ID()}}
 	for _, opt := range opts {
 		opt(&o.conf)
 	}
@@ -110,14 +111,17 @@ type Run struct {
 // Begin starts a run. Call End or Fail to finish it. The error is ErrDone, ErrRunning or ErrOverdue
 // if the job must not be started now. If ctx ends first, a run that begins nevertheless is undone,
 // and doesn't count.
-func (o *Once) Begin(ctx context.Context) (*Run, error) {
+func (o *Once) Begin(ctx context.Context) (_ *Run, err error) {
 	if o.err != nil {
 		return nil, o.err
 	}
+	ctx, end := recipe.Trace(ctx, o.s.Conn(), "once", o.name)
+	defer func() { end(err) }()
+
 	run, err := background.Obtain(ctx, o.s.Conn(), func(ctx context.Context) (*once.Run, error) {
 		r, err := o.o.Begin(ctx, o.conf.owner, o.every, o.conf.atMostOnce)
 		if err == nil && ctx.Err() != nil {
-			recipe.CleanupFailed(o.s.Conn(), r.Undo(o.s.Conn().Context()))
+			recipe.CleanupFailed(o.s.Conn(), r.Undo(recipe.ForCall(ctx, o.s.Conn()).Context()))
 			return nil, ctx.Err()
 		}
 		return r, err
@@ -135,7 +139,7 @@ func (o *Once) Begin(ctx context.Context) (*Run, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Run{o.s, run, hold.Watch(o.s.Conn(), run.Lost)}, nil
+	return &Run{o.s, run, hold.Watch(o.s.Conn(), recipe.KindRun, o.name, run.Lost)}, nil
 }
 
 // Context returns a context that ends with the session, and if another client deletes the run before End or Fail.

@@ -142,6 +142,7 @@ func (w *worker) process(x *Item, slot *queue.Slot) error {
 	}
 	err = x.finish(w.jobs, failure, stopping)
 	switch {
+	case errors.Is(err, ErrNotHeld): // the log has the loss already
 	case err != nil:
 		log.Warn("couldn't acknowledge or return an item, which may be processed again", "error", err)
 	case failure != nil && !stopping:

@@ -72,9 +72,10 @@ type Via = following.Via
 // Queue is a queue. It needs no closing, and is safe for concurrent use.
 type Queue struct {
 	source
-	via Via
-	q   *queue.Queue
-	err error
+	via  Via
+	name string
+	q    *queue.Queue
+	err  error
 }
 
 // source lets the worker of the commands call Queue.receive.
@@ -84,7 +85,7 @@ type source = queue.Source[*Item]
 // *coord.Client, a push whose answer was lost returns coord.ErrOutcomeUnknown, and may have added the item; see
 // IdempotencyKey. An invalid name is reported by the methods.
 func New(via Via, name string) *Queue {
-	q := &Queue{via: via}
+	q := &Queue{via: via, name: name}
 	q.q, q.err = queue.New(via.Conn(), name)
 	q.source = queue.Receiver[*Item](q.receive)
 	return q
@@ -182,13 +183,16 @@ func (q *Queue) receive(ctx context.Context, t queue.Terms) (*Item, *queue.Deliv
 	case c.Session() == 0:
 		return nil, nil, op.Errorf(op.BadRequest, "receiving needs a session, because an item is returned to the queue when the session of its consumer ends")
 	}
+	ctx, end := recipe.Trace(ctx, c, "queue", q.name)
 	get := func(ctx context.Context) (*queue.Delivery, error) { return q.q.ReceiveOn(ctx, t) }
 	d, err := background.Obtain(ctx, c, get, q.q.Undo)
+	err = following.Why(c, err)
+	end(err)
 	if err != nil {
-		return nil, nil, following.Why(c, err)
+		return nil, nil, err
 	}
 	x := &Item{ID: d.ID, Data: d.Data, Priority: d.Priority, Pushed: d.Pushed.Std(), Token: d.Claim, Attempts: int(d.Attempts), q: q, receipt: d}
-	x.held = hold.Watch(c, func(ctx context.Context) error { return q.q.Lost(ctx, d) })
+	x.held = hold.Watch(c, recipe.KindItem, q.name+"/"+d.ID, func(ctx context.Context) error { return q.q.Lost(ctx, d) })
 	return x, d, nil
 }
 

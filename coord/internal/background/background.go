@@ -51,6 +51,7 @@ func After(ctx context.Context, d time.Duration) (context.Context, context.Cance
 func Obtain[T any](
 	ctx context.Context, c recipe.Conn, get func(context.Context) (T, error), undo func(context.Context, T) error,
 ) (T, error) {
+	c = recipe.ForCall(ctx, c)
 	return run(ctx, c, func(ctx context.Context) (none T, _ error) {
 		if err := Wait(ctx, c); err != nil {
 			return none, fmt.Errorf("%w: %w", op.Errorf(op.Timeout, "not done, because an earlier call is still in progress"), err)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/internal/background"
@@ -20,13 +21,25 @@ type Hold struct {
 	ctx   context.Context
 	end   context.CancelCauseFunc
 	ended sync.WaitGroup
+
+	report    func(lost error) // see recipe.LossReporter
+	releasing atomic.Bool
 }
 
 // Begin returns a new Hold. lost must wait for the loss and return the reason, or return when its context ends.
-func Begin(s *coord.Session, lost func(context.Context) error) *Hold {
-	h := &Hold{s: s}
+// kind and name describe the Hold in the report of its loss.
+func Begin(s *coord.Session, kind recipe.Kind, name string, lost func(context.Context) error) *Hold {
+	h := &Hold{s: s, report: s.Conn().(recipe.LossReporter).Holding(kind, name)}
 	h.ctx, h.end = context.WithCancelCause(s.Context())
-	h.ended.Go(func() { h.end(lock.ExplainAside(lost(h.ctx))) })
+	h.ended.Go(func() {
+		h.end(lock.ExplainAside(lost(h.ctx)))
+
+		// A leader that is asked to resign still has its term. Release tells whether it came too
+		// late.
+		if why := context.Cause(h.ctx); why != context.Canceled && !errors.Is(why, lock.ErrHandover) {
+			h.report(why)
+		}
+	})
 	return h
 }
 
@@ -34,11 +47,20 @@ func Begin(s *coord.Session, lost func(context.Context) error) *Hold {
 // Release.
 func (h *Hold) Context() context.Context { return h.ctx }
 
-// Release ends the context and calls release, as background.Finish does. If the Hold was already lost, the error is the
-// reason.
-func (h *Hold) Release(ctx context.Context, release func(context.Context) error) error {
+// Release ends the context and calls giveUp, as background.Finish does. If the Hold was already
+// lost, the error is the reason.
+func (h *Hold) Release(ctx context.Context, giveUp func(context.Context) error) error {
 	h.end(context.Canceled)
 	h.ended.Wait()
+	if h.releasing.Swap(true) {
+		h.report(nil) // one of two releases finds nothing, which is no loss
+	}
+	release := func(ctx context.Context) error {
+		err := giveUp(ctx)
+		h.report(lossIn(err))
+		return err
+	}
+
 	lost := context.Cause(h.ctx)
 	if lost == context.Canceled {
 		return background.Finish(ctx, h.s.Conn(), release)
@@ -49,6 +71,14 @@ func (h *Hold) Release(ctx context.Context, release func(context.Context) error)
 		recipe.CleanupFailed(h.s.Conn(), background.Finish(ctx, h.s.Conn(), release))
 	}
 	return lock.Explained(lost)
+}
+
+// lossIn returns the error of giving something up if it shows a loss, and otherwise nil.
+func lossIn(err error) error {
+	if errors.Is(err, &op.Error{Code: op.NotHolder}) {
+		return err
+	}
+	return nil
 }
 
 // Within returns a context that ends with ctx or the Hold, whichever ends first, and has its cause.

@@ -16,14 +16,17 @@ type Watched struct {
 	start *time.Timer
 	stop  context.CancelFunc // ends the watch
 	turn  chan struct{}      // taken by GiveUp, so that its deletion doesn't count as a loss; has a capacity of 1
+
+	report func(lost error) // see recipe.LossReporter
 }
 
 // watchAfter spares short jobs the requests of a watch. A loss before that time is noticed then.
 const watchAfter = time.Second
 
 // Watch returns a new Watched. lost must wait for the loss and return the reason, or return when its context ends.
-func Watch(c recipe.Conn, lost func(context.Context) error) *Watched {
-	w := &Watched{turn: make(chan struct{}, 1)}
+// kind and name describe the Watched in the report of its loss.
+func Watch(c recipe.Conn, kind recipe.Kind, name string, lost func(context.Context) error) *Watched {
+	w := &Watched{turn: make(chan struct{}, 1), report: c.(recipe.LossReporter).Holding(kind, name)}
 	w.ctx, w.end = context.WithCancelCause(c.Context())
 	watching, stop := context.WithCancel(w.ctx)
 	w.stop = stop
@@ -34,6 +37,7 @@ func Watch(c recipe.Conn, lost func(context.Context) error) *Watched {
 		defer func() { <-w.turn }()
 		if watching.Err() == nil {
 			w.end(reason)
+			w.report(reason)
 		}
 	})
 	return w
@@ -51,6 +55,9 @@ func (w *Watched) GiveUp(f func() error) error {
 		w.start.Stop()
 		w.stop()
 	}
+	if err == nil || lossIn(err) != nil {
+		w.report(err)
+	}
 	return err
 }
 
@@ -58,4 +65,5 @@ func (w *Watched) GiveUp(f func() error) error {
 func (w *Watched) Close() {
 	w.start.Stop()
 	w.end(context.Canceled)
+	w.report(lossIn(context.Cause(w.ctx)))
 }

@@ -136,7 +136,7 @@ func (d *Double) EnterOrResume(ctx context.Context, adopt Adopter) error {
 		err = d.begin(ctx, p)
 	}
 	if err != nil {
-		recipe.CleanupFailed(d.conn, d.leave(d.conn.Context(), p))
+		recipe.CleanupFailed(d.conn, d.leave(recipe.ForCall(ctx, d.conn).Context(), p))
 		return err
 	}
 	d.place.Store(p)
@@ -184,7 +184,7 @@ func (d *Double) come(ctx context.Context, adopt Adopter) (*place, int, error) {
 		switch e, _ := errors.AsType[*op.Error](err); {
 		case is(err, op.NodeExists): // another call of this session was faster
 		case e != nil && e.Outcome == op.Unknown:
-			p, findErr := d.find(d.conn.Context())
+			p, findErr := d.find(recipe.ForCall(ctx, d.conn).Context())
 			recipe.CleanupFailed(d.conn, findErr)
 			return p, 0, err
 		case err != nil:

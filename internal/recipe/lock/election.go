@@ -110,6 +110,7 @@ func (e *Election) Campaign(ctx context.Context) (*Term, error) {
 }
 
 func (e *Election) campaign(ctx context.Context) (*Term, error) {
+	e = &Election{e.forCall(ctx), e.c, e.rand}
 	if err := ctx.Err(); errors.Is(err, context.Canceled) {
 		return nil, e.heldError(err)
 	}
@@ -386,17 +387,18 @@ func waitEnded(cause error) string {
 
 // Resign ends the term and withdraws the candidate. If the term was already lost, the error is not_holder or
 // session_expired. After ErrHandover, it lets the successor begin.
-func (t *Term) Resign(context.Context) error {
+func (t *Term) Resign(ctx context.Context) error {
+	queue := t.queue.forCall(ctx)
 	end := historyRecord{Token: t.Token, Owner: t.ID, Session: t.queue.conn.Session(), Ended: Released}
-	err := t.queue.release(&op.Txn{Then: ending(deleteExact(t.Path, t.Token), t.record, end)}, t.Path)
+	err := queue.release(&op.Txn{Then: ending(deleteExact(t.Path, t.Token), t.record, end)}, t.Path)
 	if errors.Is(err, &op.Error{Code: op.BadVersion}) { // a transfer has changed the node
 		t.transferred.Store(true)
-		ctx, cancel := t.queue.aside()
+		ctx, cancel := queue.aside()
 		defer cancel()
-		h, _ := t.queue.handoverOf(ctx, t.Token) // without it, only the history lacks a name
+		h, _ := queue.handoverOf(ctx, t.Token) // without it, only the history lacks a name
 		end.Ended, end.By = Broken, h.By
 		end.Orderly = true
-		err = t.queue.release(&op.Txn{Then: ending(deleteParticipant(t.Path), t.record, end)}, t.Path)
+		err = queue.release(&op.Txn{Then: ending(deleteParticipant(t.Path), t.record, end)}, t.Path)
 	}
 	if errors.Is(err, &op.Error{Code: op.NoNode}) {
 		err = Explained(t.queue.notHeld(t.Token, t.record, linearizable))

@@ -171,6 +171,7 @@ func (l *Lock) checkSession(g *Grant, err error) (*Grant, error) {
 }
 
 func (l *Lock) acquire(ctx context.Context, wait bool) (*Grant, error) {
+	l = &Lock{l.forCall(ctx), l.spec, l.rule, l.rand}
 	if err := ctx.Err(); errors.Is(err, context.Canceled) {
 		return nil, l.heldError(err)
 	}
@@ -525,14 +526,15 @@ func (l *Lock) heldError(cause error) error {
 
 // Release releases the lock. It deletes exactly the node that was granted, so a repeated or late release doesn't affect
 // a later holder. If the lock was already lost, the error is not_holder or session_expired.
-func (g *Grant) Release(context.Context) error {
-	return g.ended(g.queue.release(&op.Txn{Then: g.releasing()}, g.Path))
+func (g *Grant) Release(ctx context.Context) error {
+	queue := g.queue.forCall(ctx)
+	return g.ended(queue.release(&op.Txn{Then: g.releasing()}, g.Path))
 }
 
 // Undo releases a lock that was never used, and ends its minimum hold. The errors are those of Release.
-func (g *Grant) Undo(context.Context) error {
-	minHold := g.queue.minHoldPath()
-	return g.ended(g.queue.release(&op.Txn{
+func (g *Grant) Undo(ctx context.Context) error {
+	queue, minHold := g.queue.forCall(ctx), g.queue.minHoldPath()
+	return g.ended(queue.release(&op.Txn{
 		If:   []op.Op{&op.Check{Path: minHold, If: op.Always}}, // while g holds the lock, it can't belong to another grant
 		Then: append(g.releasing(), &op.Delete{Path: minHold, If: op.Always}),
 		Else: g.releasing(),

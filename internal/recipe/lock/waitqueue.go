@@ -69,6 +69,13 @@ var recreateFrom uint64 = op.HighSequence
 // it as the last one.
 func (l *waitQueue) minHoldPath() string { return l.dir + "/" + locknode.MinHold }
 
+// forCall returns a copy whose requests are traced as a part of the call that has ctx.
+func (l *waitQueue) forCall(ctx context.Context) waitQueue {
+	q := *l
+	q.conn = recipe.ForCall(ctx, l.conn)
+	return q
+}
+
 // do executes a step of a participant that has entered. It ignores the caller's context, because
 // the outcome must be known. It ends with the session, which also deletes what o may have created.
 func (l *waitQueue) do(o op.Op) (*op.Result, error) {

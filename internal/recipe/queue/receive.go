@@ -148,7 +148,7 @@ func (r *receipt) run(ctx context.Context) (*Delivery, error) {
 				return d, nil
 			}
 			if err = recipe.Unless(err, op.NotHolder); err != nil { // nobody else would return the item
-				recipe.CleanupFailed(r.conn, r.Undo(r.conn.Context(), d))
+				recipe.CleanupFailed(r.conn, r.Undo(recipe.ForCall(ctx, r.conn).Context(), d))
 			}
 		case tryAgain:
 		case giveUp:

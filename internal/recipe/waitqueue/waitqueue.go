@@ -29,6 +29,7 @@ type Place struct {
 
 // Enter enters the wait queue for the thing at that path, at its end.
 func Enter(ctx context.Context, c recipe.Conn, thing string) (*Place, error) {
+	c = recipe.ForCall(ctx, c)
 	dir := Dir + thing
 	// Recognised by fsm/accepted.go.
 	me := &op.Create{Path: dir + "/w-", Kind: op.Ephemeral, Sequence: true}
