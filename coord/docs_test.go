@@ -20,7 +20,7 @@ import (
 // Every Go block of the manual has valid syntax, and is also in the examples. Package doctest runs
 // the blocks that are whole programs.
 func TestTour(t *testing.T) {
-	examples := readMatching(t, "example*_test.go", "*/example_test.go", "*/*/example_test.go")
+	examples := readMatching(t, "example*_test.go", "*/example_test.go", "*/*/example_test.go", "../test/otel/*_test.go")
 	pages := readMatching(t, "../README.md", "../docs/*.md", "../docs/*/*.md")
 	blocks := strings.Split(pages, "\n```go\n")[1:]
 	if len(blocks) < 30 {
