@@ -15,7 +15,7 @@ import (
 )
 
 // Keeper runs work that outlives a session: when a session is lost, it opens a new one and starts the work again. The
-// functions Keep of the packages discovery, group, election and queue take one. A Keeper needs no closing, and is safe for
+// functions Keep of the packages discovery, group, election, queue and shard take one. A Keeper needs no closing, and is safe for
 // concurrent use.
 type Keeper struct {
 	c      *Client

@@ -33,6 +33,7 @@ import (
 	"github.com/coord-kv/coord/coord/lock"
 	"github.com/coord-kv/coord/coord/once"
 	"github.com/coord-kv/coord/coord/queue"
+	"github.com/coord-kv/coord/coord/shard"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
@@ -76,6 +77,12 @@ func nothingIn(base string) func(*trial) error {
 		}
 		return nil
 	}
+}
+
+func noShardWorker(x *trial) error {
+	workers := *x
+	workers.name += "/workers"
+	return nothingIn("/shards/")(&workers)
 }
 
 func (x *trial) path() string { return "/" + x.name }
@@ -216,6 +223,16 @@ var rules = []rule{
 	}},
 	{covers: "election.Keep", check: nothingIn("/elections/"), use: func(ctx context.Context, x *trial) error {
 		return election.Keep(ctx, x.keeper(ctx), x.name, func(ctx context.Context, _ *election.Term) error { <-ctx.Done(); return nil })
+	}},
+	{covers: "shard.Keep", check: noShardWorker, use: func(ctx context.Context, x *trial) error {
+		return shard.Keep(ctx, x.keeper(ctx), x.name, 2, func(ctx context.Context, _ *shard.Term) error { <-ctx.Done(); return nil })
+	}},
+	{covers: "shard.Follow", use: func(ctx context.Context, x *trial) error {
+		table, err := shard.Follow(ctx, x.s, x.name)
+		if err == nil {
+			table.Close()
+		}
+		return err
 	}},
 	{covers: "coord.tree.Cache", use: func(ctx context.Context, x *trial) error {
 		c, err := x.s.Cache(ctx, "/", func(*coord.Cache, []coord.CacheChange) { x.do(ctx) })
