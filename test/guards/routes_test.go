@@ -40,6 +40,7 @@ var routes = map[*spec.Info]sample{
 	spec.SetLatch.Info:     {"PUT /latches/x?count=2", nothing},
 	spec.CountDown.Info:    {"POST /latches/x", latch},
 	spec.DeleteLatch.Info:  {"DELETE /latches/x", latch},
+	spec.DeleteShards.Info: {"DELETE /shards/x", after(`PUT /nodes/shards/x?parents {"recipe":"shards","count":2}`)},
 
 	spec.AcquireLock.Info:   {"POST /locks/x", nothing},
 	spec.ReleaseLock.Info:   {"+DELETE /locks/x", locked},

@@ -1043,6 +1043,7 @@ var FIELDS = /* @__PURE__ */ new Map([
   ["queues", "queue queues deleted"],
   ["services", "registered deregistered service,instances services"],
   ["sessions", "id,ttl id,closed sessions"],
+  ["shards", "sets owners deleted"],
   ["txn", "zxid,results"],
   ["watch", "events,next"]
 ]);

@@ -17,6 +17,7 @@ const FIELDS = new Map([
   ["queues", "queue queues deleted"],
   ["services", "registered deregistered service,instances services"],
   ["sessions", "id,ttl id,closed sessions"],
+  ["shards", "sets owners deleted"],
   ["txn", "zxid,results"],
   ["watch", "events,next"],
 ]);

@@ -22,6 +22,7 @@ FIELDS = {
     "queues": "queue queues deleted",
     "services": "registered deregistered service,instances services",
     "sessions": "id,ttl id,closed sessions",
+    "shards": "sets owners deleted",
     "txn": "zxid,results",
     "watch": "events,next",
 }

@@ -58,6 +58,10 @@ var recipeHints = map[string]map[op.Code]string{
 		op.NotHolder:      "A member can leave only in its own session, which GET /v1/groups/{id} shows.",
 		op.SessionExpired: "Its members have left the group. Join again with PUT, without Coord-Session or in a new session.",
 	},
+	"/v1/shards": {
+		op.NoNode:   "GET /v1/shards lists the sets of shards. The first worker creates a set.",
+		op.NotEmpty: "Stop all its workers first. GET /v1/shards/{id} shows them.",
+	},
 	"/v1/once": {
 		op.NotHolder:      "GET /v1/once/{id} shows the current and the last run. POST /v1/once/{id}?every=24h requests the next one.",
 		op.SessionExpired: "Stop the job, because another client may run it now. POST /v1/once/{id} requests the next run.",
