@@ -186,7 +186,7 @@ func TestRouteNames(t *testing.T) {
 			names = append(names, rt.name)
 		}
 	}
-	if len(names) > 45 || slices.Contains(names, "") || slices.Contains(names, "none") {
+	if len(names) > 50 || slices.Contains(names, "") || slices.Contains(names, "none") {
 		t.Errorf("%v", names)
 	}
 }

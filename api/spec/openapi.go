@@ -391,6 +391,9 @@ func schemaOf(t reflect.Type, schemas object) object {
 		if t.Elem().Kind() == reflect.Uint8 { // in base64
 			return object{"type": "string"}
 		}
+		if t.Elem().Kind() == reflect.Pointer {
+			return object{"type": "array", "items": object{"oneOf": []any{object{"type": "null"}, structSchema(t.Elem().Elem(), schemas)}}}
+		}
 		return object{"type": "array", "items": schemaOf(t.Elem(), schemas)}
 	case reflect.Map:
 		if t.Elem().Kind() == reflect.Interface {
