@@ -41,7 +41,7 @@ func TestScenariosAsTeam(t *testing.T) {
 		if !setup.paths {
 			files += ` scenarios/barriers scenarios/config scenarios/counters scenarios/fencing
 				scenarios/fencing-keys scenarios/groups scenarios/latches scenarios/leases scenarios/once
-				scenarios/queue-delays scenarios/queue-failed scenarios/queues scenarios/services`
+				scenarios/queue-delays scenarios/queue-failed scenarios/queues scenarios/services scenarios/shards`
 		}
 		for file := range strings.FieldsSeq(files) {
 			t.Run(name+"/"+file, func(t *testing.T) {
@@ -87,6 +87,7 @@ var recipeNames = map[string]*regexp.Regexp{
 	"latches":   namesAfter(`/latches/`),
 	"once":      namesAfter(`/once/`),
 	"queues":    namesAfter(`/queues/`),
+	"shards":    namesAfter(`/shards/|%2Fshards%2F`),
 }
 
 func namesAfter(before string) *regexp.Regexp {

@@ -3,7 +3,7 @@ package planted
 func init() {
 	bugs = append(bugs, []bug{
 		{"prefix-quota", "a team can remove the quota of a name that it has by a prefix", []edit{
-			{"fsm/permit.go", `rule = s.recipeOf(path)`, ``},
+			{"fsm/permit.go", `rule = namedNode(path)`, ``},
 		}, "fsm"},
 		{"prefix-stays", "a removed prefix rule still applies", []edit{
 			{"fsm/rules.go", `m.access.prefixes.Delete(prefix)`, `_ = prefix`},

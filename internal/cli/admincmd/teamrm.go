@@ -133,7 +133,7 @@ func planRemoval(ctx context.Context, t *team) (*teamRemoval, error) {
 // team's own prefix or one above it. Rules inside a recipe don't count: it goes or stays as a whole.
 func (t *team) recipeRule(p place) *spec.Rule {
 	names := strings.Split(withoutRoot(p.Path), "/")
-	if len(names) < 3 || !rulekey.IsRecipeDir(names[1]) {
+	if len(names) < 3 || !rulekey.IsRecipeDir(names[1]) || names[1] == t.name {
 		return nil
 	}
 
@@ -160,6 +160,9 @@ func (t *team) spares(p place) bool {
 // doomedNodes returns the top nodes of all that goes with the team.
 func (r *teamRemoval) doomedNodes(ctx context.Context) ([]string, error) {
 	nodes, err := r.nodes(ctx)
+	if err == nil && len(r.guests()) > 0 {
+		nodes, err = r.besideGuests(ctx, nodes)
+	}
 	return slices.DeleteFunc(nodes, func(path string) bool { return r.spares(place{Path: path}) }), err
 }
 
@@ -257,10 +260,14 @@ func (r *teamRemoval) run(ctx context.Context) error {
 	}
 
 	for _, q := range r.Quotas {
-		if !q.Prefix { // it has gone with its node
-			continue
+		route := spec.DeletePrefixQuota
+		if !q.Prefix {
+			if len(r.guests()) == 0 { // it has gone with its node
+				continue
+			}
+			route = spec.DeleteQuota
 		}
-		if err := remove(ctx, r.a, spec.DeletePrefixQuota, &spec.NodePath{Path: q.Path}); err != nil {
+		if err := remove(ctx, r.a, route, &spec.NodePath{Path: q.Path}); err != nil {
 			return err
 		}
 	}

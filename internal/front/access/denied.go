@@ -4,9 +4,12 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/acltext"
 	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/internal/protocol/rulekey"
+	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -53,6 +56,10 @@ func (g *Guard) missing(c *Caller, path string) string {
 	if node == "" || allowed(rules, node, c) != has {
 		node = path
 	}
+	if lacksShardsRule(rules, c, node) && lacks != 0 {
+		return fmt.Sprintf("the team %s has no rule that lets it write to %s; an administrator can add it with: coord teams add %[1]s",
+			c.account(), node)
+	}
 	if has == 0 {
 		return fmt.Sprintf("no rule gives %s read or write on %s; an administrator can add one", c.name(), node)
 	}
@@ -74,6 +81,15 @@ func (g *Guard) missing(c *Caller, path string) string {
 	}
 	return fmt.Sprintf("the rules give %s write on %s, which isn't enough. Setting a quota or erasing history needs admin, "+
 		"and a recursive delete may lack the permission for a node below it", c.name(), node)
+}
+
+// lacksShardsRule reports whether node is a set of shards with the prefix of the caller's team, and
+// the team may use that prefix for locks, but not for shards.
+func lacksShardsRule(rules *fsm.Access, c *Caller, node string) bool {
+	prefix := c.account() + "-"
+	writes := func(dir string) bool { return allowed(rules, rulekey.OfPrefix(dir+"/"+prefix), c)&op.Write != 0 }
+	return rulekey.InShards(node) && strings.HasPrefix(op.Base(node), prefix) && c.account() != "" &&
+		writes(recipe.LocksDir) && !writes(recipenode.ShardsDir)
 }
 
 // takenByACL returns the first of the paths that exists, and which of perms its ACL denies.

@@ -63,7 +63,7 @@ func PutPrefixQuota(ctx context.Context, x Request, in *spec.QuotaWrite) (*spec.
 	}
 
 	_, err := x.Do(ctx, &op.SetQuota{Path: rulekey.OfPrefix(in.Path), Quota: op.Quota(in.Quota)})
-	err = errcode.Explain(err, op.BadPath, "a prefix has at most %d bytes", op.MaxRulePathBytes)
+	err = errcode.Explain(explainShards(err, in.Path), op.BadPath, "a prefix has at most %d bytes", op.MaxRulePathBytes)
 	err = errcode.Explain(err, op.QuotaExceeded, "the maximum of %d prefixes have a quota; remove one", op.MaxRules)
 	return &spec.QuotaAnswer{Path: in.Path, Quota: in.Quota}, err
 }

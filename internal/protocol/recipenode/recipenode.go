@@ -1,6 +1,6 @@
 // Package recipenode has what recipes and members must agree on about jobs, double barriers,
-// latches and configurations. Decisions of the state machine depend on it, so a change needs a new
-// state version. The packages once, barrier and appconfig in internal/recipe describe the layouts.
+// latches, shards and configurations. Decisions of the state machine depend on it, so a change
+// needs a new state version. The packages in internal/recipe describe the layouts.
 package recipenode
 
 // The directory of all jobs, and the names of a job's nodes.
@@ -17,6 +17,12 @@ const (
 	Members    = "members"
 	Present    = "present"
 	Ready      = "ready"
+)
+
+// The directory of all sets of shards, and how the data of a set's node begins.
+const (
+	ShardsDir  = "/shards"
+	ShardsMark = `{"recipe":"shards",`
 )
 
 // MaxLatchCount is the highest number for a latch.

@@ -22,7 +22,7 @@ const mark = "\x01"
 // decisions, so adding a name takes a new state version.
 var RecipeDirs = [...]string{
 	"locks", "elections", "fences", "queues", "barriers", "latches", "counters", "groups",
-	"services", "config", recipenode.DoublesDir[1:], recipenode.OnceDir[1:],
+	"services", "config", recipenode.DoublesDir[1:], recipenode.OnceDir[1:], recipenode.ShardsDir[1:],
 }
 
 // IsRecipeDir reports whether name is one of RecipeDirs.
@@ -39,6 +39,13 @@ func Split(key string) (path string, isPrefix bool) { return strings.CutSuffix(k
 func ValidPrefix(prefix string) bool {
 	return strings.HasSuffix(prefix, "-") && op.CheckPath(prefix) == nil &&
 		IsRecipeDir(op.Parent(prefix)[1:])
+}
+
+// InShards reports whether path is directly in the directory of shards. Such a prefix needs the
+// state version ShardPrefixes.
+func InShards(path string) bool {
+	name, ok := strings.CutPrefix(path, recipenode.ShardsDir+"/")
+	return ok && !strings.Contains(name, "/")
 }
 
 // Prefixes yields the beginnings of path that end at a hyphen in its second name, the shortest
