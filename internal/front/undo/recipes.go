@@ -19,6 +19,7 @@ import (
 	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/internal/recipe/once"
 	"github.com/coord-kv/coord/internal/recipe/queue"
+	"github.com/coord-kv/coord/internal/recipe/shard"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -58,6 +59,8 @@ func kindOf(dir string) (k kind, ok bool) {
 		return kind{"election", "", (*walk).visitLock}, true
 	case barrier.DoublesDir:
 		return kind{"double barrier", "", (*walk).leaveToSessions}, true
+	case shard.Dir: // an older count would give the keys of running owners to other shards
+		return kind{"set of shards", "", (*walk).leaveToSessions}, true
 	}
 	return kind{}, false
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/internal/recipe/lock"
 	"github.com/coord-kv/coord/internal/recipe/once"
+	"github.com/coord-kv/coord/internal/recipe/shard"
 )
 
 func (r *rig) runJob(status string) error {
@@ -46,6 +47,13 @@ func TestRollbackLeavesRecipes(t *testing.T) {
 			r.do(put("/double-barriers/k/ready", ""))
 			if round == "second" {
 				r.remove("/double-barriers/k/ready")
+			}
+		}},
+		{"set of shards with another count", "/shards", func(r *rig, round string) {
+			set, _ := shard.New(r.Open(), "s")
+			set.Remove(ctx)
+			if w, _ := set.Join(ctx, len(round), "w", ""); round == "first" {
+				set.Leave(ctx, w)
 			}
 		}},
 		{"data in a lock", "/locks", func(r *rig, round string) {

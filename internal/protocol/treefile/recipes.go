@@ -30,6 +30,7 @@ var recipes = map[string]recipeKind{
 	"/latches":            {"latch", "coord latches set, count or rm"},
 	recipenode.DoublesDir: {"double barrier", "coord barrier"},
 	recipenode.OnceDir:    {"job", "coord once"},
+	recipenode.ShardsDir:  {"set of shards", "coord shards run or rm"},
 	"/fences":             {"fence register", "POST /v1/fence/NAME"},
 }
 

@@ -45,6 +45,8 @@ func IsRecipe(node string, lookup Lookup) (_ bool, err error) {
 	case recipenode.DoublesDir:
 		is = has(child(recipenode.Members), isEmpty) || has(child(recipenode.Present), ofKind(op.Container)) ||
 			has(child(recipenode.Ready), isNumber) || has(child(recipenode.Ready), isEmpty) // as kazoo and Curator write it
+	case recipenode.ShardsDir:
+		is = has(node, func(n op.Node) bool { return bytes.HasPrefix(n.Data, []byte(recipenode.ShardsMark)) })
 	case recipenode.OnceDir:
 		is = has(child(recipenode.Last), withFields("token", "owner", "began")) || has(child(recipenode.Period), ofKind(op.TTL)) ||
 			has(child(recipenode.Run), ofKind(op.Ephemeral))
