@@ -200,7 +200,7 @@ func (r *teamRun) step(t *testing.T, d datadriven.TestData) string {
 	return shownSecret.ReplaceAllString(out, "")
 }
 
-var removesNode = regexp.MustCompile(`^DELETE /v1/(nodes/|(barriers|counters|latches|queues)/[^/]+$)`)
+var removesNode = regexp.MustCompile(`^DELETE /v1/(nodes/|(barriers|counters|latches|shards|queues)/[^/]+$)`)
 
 func (r *teamRun) request(text, key string) string {
 	first, rest, _ := strings.Cut(text, "\n")
