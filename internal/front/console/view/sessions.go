@@ -1,6 +1,7 @@
 package view
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"strings"
@@ -9,9 +10,11 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/internal/recipe/once"
+	"github.com/coord-kv/coord/internal/recipe/shard"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -75,7 +78,7 @@ func session(_ context.Context, x handler.Request, q *Query) (any, error) {
 
 // isPlain reports whether a node is outside the directories that holding knows.
 func isPlain(path string) bool {
-	dirs := []string{discovery.Dir, recipe.LocksDir, recipe.ElectionsDir, once.Dir, queuenode.Dir}
+	dirs := []string{discovery.Dir, recipe.LocksDir, recipe.ElectionsDir, once.Dir, queuenode.Dir, shard.Dir}
 	return !slices.ContainsFunc(dirs, func(dir string) bool { return strings.HasPrefix(path, dir+"/") })
 }
 
@@ -83,6 +86,7 @@ func isPlain(path string) bool {
 func holding(x handler.Request, path string) link {
 	dir := op.Parent(path)
 	rank := x.State().Read(&op.Rank{Path: path}, x.Auth()).Rank
+	set, inSet := setOf(x, path)
 	queue, part, item := queuenode.Split(path)
 	switch base, name := op.Parent(dir), op.Base(dir); {
 	case base == discovery.Dir:
@@ -91,7 +95,13 @@ func holding(x handler.Request, path string) link {
 		return link{"jobs", name, "Runs job"}
 	case part == queuenode.Claims && queuenode.IsItem(item):
 		return link{"queues", op.Base(queue), "Has item " + item + " of"}
+	case inSet && dir == set+"/workers":
+		return link{"tree", set, "Worker " + op.Base(path) + " of"}
 	case rank == nil:
+	case inSet && base == set+"/owners" && rank.Position == 0:
+		return link{"tree", set, "Owns shard " + name + " of"}
+	case inSet && base == set+"/owners":
+		return link{"tree", set, "Waits for shard " + name + " of"}
 	case base == recipe.LocksDir && int(rank.Position) < x.State().Line(dir).Held:
 		return link{"locks", name, "Holds lock"}
 	case base == recipe.LocksDir:
@@ -102,4 +112,15 @@ func holding(x handler.Request, path string) link {
 		return link{"elections", name, "Candidate in"}
 	}
 	return link{"tree", path, "Node"}
+}
+
+// setOf returns the node of the set of shards that path is in. Other programs may have nodes there.
+func setOf(x handler.Request, path string) (set string, ok bool) {
+	rest, ok := strings.CutPrefix(path, shard.Dir+"/")
+	if !ok {
+		return "", false
+	}
+	name, _, _ := strings.Cut(rest, "/")
+	set = op.Join(shard.Dir, name)
+	return set, bytes.HasPrefix(x.State().Read(&op.Get{Path: set}, x.Auth()).Data, []byte(recipenode.ShardsMark))
 }
