@@ -68,30 +68,21 @@ func TestTeamNamedShards(t *testing.T) {
 	expectParts(t, "teams add shards", 2, "coord itself uses it")
 	expectParts(t, "teams rm shards -y", 3, "there is no such team")
 
-	for _, withGuest := range []bool{false, true} {
-		token := outputOf(t, "accounts add shards")
-		outputOf(t, "rules set /shards shards=write")
-		outputOf(t, "rules set /locks/shards- --prefix shards=write")
-		outputOf(t, "teams add shards")
-		as(t, token, "set /shards/key value", "queues push shards-jobs a")
+	token := outputOf(t, "accounts add shards")
+	outputOf(t, "rules set /shards shards=write")
+	outputOf(t, "rules set /locks/shards- --prefix shards=write")
+	outputOf(t, "teams add shards")
+	as(t, token, "set /shards/key value", "queues push shards-jobs a")
+	shop := strings.TrimSpace(expectParts(t, "teams add shop", 0, "/shards belongs to the team shards").out)
 
-		if withGuest {
-			shop := strings.TrimSpace(expectParts(t, "teams add shop", 0, "/shards belongs to the team shards").out)
-			outputOf(t, "rules set /shards/shop- --prefix shop=write")
-			outputOf(t, "teams add shop")
-			as(t, shop, "set /shards/shop-orders "+aSet)
-			expectParts(t, "rules test shards /shards/shop-orders", 0, "may not")
-			defer as(t, shop, "get /shards/shop-orders")
-		}
-
-		outputOf(t, "teams rm shards -y")
-		expectParts(t, "get /shards/key", 3, "")
-		for line := range strings.Lines(teamParts(t)) {
-			if strings.Contains(line, "shards") && !strings.Contains(line, "/shards/shop-") {
-				t.Errorf("teams rm shards leaves %s", line)
-			}
-		}
+	outputOf(t, "teams rm shards -y")
+	expectParts(t, "get /shards/key", 3, "")
+	if parts := teamParts(t); strings.Contains(parts, "shards") {
+		t.Errorf("teams rm shards leaves a part of the team:\n%s", parts)
 	}
+
+	outputOf(t, "teams add shop")
+	as(t, shop, "set -p /shards/shop-orders "+aSet)
 }
 
 // An older count would give the keys of running owners to other shards.

@@ -160,9 +160,6 @@ func (t *team) spares(p place) bool {
 // doomedNodes returns the top nodes of all that goes with the team.
 func (r *teamRemoval) doomedNodes(ctx context.Context) ([]string, error) {
 	nodes, err := r.nodes(ctx)
-	if err == nil && len(r.guests()) > 0 {
-		nodes, err = r.besideGuests(ctx, nodes)
-	}
 	return slices.DeleteFunc(nodes, func(path string) bool { return r.spares(place{Path: path}) }), err
 }
 
@@ -260,14 +257,10 @@ func (r *teamRemoval) run(ctx context.Context) error {
 	}
 
 	for _, q := range r.Quotas {
-		route := spec.DeletePrefixQuota
-		if !q.Prefix {
-			if len(r.guests()) == 0 { // it has gone with its node
-				continue
-			}
-			route = spec.DeleteQuota
+		if !q.Prefix { // it has gone with its node
+			continue
 		}
-		if err := remove(ctx, r.a, route, &spec.NodePath{Path: q.Path}); err != nil {
+		if err := remove(ctx, r.a, spec.DeletePrefixQuota, &spec.NodePath{Path: q.Path}); err != nil {
 			return err
 		}
 	}
