@@ -164,7 +164,7 @@ func (m *markdown) programs() {
 var guides = map[string]string{
 	"contexts": "contexts", "lock": "locks", "elect": "elections", "once": "cron", "barrier": "barriers",
 	"locks": "locks", "elections": "elections", "queues": "queues", "barriers": "barriers", "latches": "barriers", "groups": "barriers",
-	"services": "discovery", "config": "app-config", "sessions": "sessions", "leases": "sessions",
+	"shards": "shards", "services": "discovery", "config": "app-config", "sessions": "sessions", "leases": "sessions",
 	"export": "export", "import": "export", "history": "history", "undo": "history",
 	"accounts": "security", "rules": "access", "tls": "tls", "serve": "production", "members": "members",
 	"backup": "backup", "restore": "backup", "upgrade": "upgrading", "doctor": "troubleshooting",

@@ -17,7 +17,7 @@ import (
 var rootGroups = []struct{ title, names string }{
 	{"Nodes", "get set create rm ls tree stat watch txn export import history undo"},
 	{"Run a program", "lock elect once barrier"},
-	{"Coordinate", "locks elections queues barriers latches counters groups services config sessions leases"},
+	{"Coordinate", "locks elections shards queues barriers latches counters groups services config sessions leases"},
 	{"Run members", "dev serve check-config tls restore zookeeper lab"},
 	{"Operate", "status check doctor members backup upgrade limits quotas bench debug"},
 	{"Access", "teams accounts rules acls whoami"},

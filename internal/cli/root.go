@@ -89,6 +89,8 @@ watch --exec) end with the exit code of the program, or with:
   127  the program doesn't exist
   128  plus the number of the signal that ended the program
 
+shards run and queues pop --keep outlive their programs. They end with 0 after SIGTERM, or with 125 to 127.
+
 At a terminal, a command that SIGINT (Ctrl-C) has interrupted cleans up and then dies of that signal, so that its
 script ends too. A shell shows that as 130. serve, dev and lab exit as usual, and so does a command whose program has
 handled the signal and exits with 0.

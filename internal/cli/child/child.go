@@ -70,6 +70,11 @@ const (
 // DefaultGrace is the default time between SIGTERM and SIGKILL.
 const DefaultGrace = 5 * time.Second
 
+// ServiceStopTime is how long a service manager may take to send SIGTERM to one process after the
+// other. systemd begins with the caller, and nothing tells that signal from one for the caller
+// alone. So the caller holds SIGTERM back for this time.
+const ServiceStopTime = 100 * time.Millisecond
+
 const secretName = "coord-session-"
 
 // ErrTimeOver is the reason if a program was stopped for its deadline. Start returns it if that would happen at once.
@@ -89,6 +94,10 @@ type Command struct {
 
 	Grace time.Duration // time between SIGTERM and SIGKILL for processes left by the program; 0 is DefaultGrace
 	Drain time.Duration // delay between the first SIGINT or SIGTERM that this process receives and forwarding it
+
+	// Background is for one of many programs, which the caller ends with Stop. The program has no
+	// controlling terminal, and only SIGUSR1 and SIGUSR2 are forwarded. Stdin must be no terminal.
+	Background bool
 
 	// Reload is a signal that only the program gets, and not its group, because it would end subprocesses. It may be 0.
 	Reload syscall.Signal

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
@@ -19,9 +20,10 @@ var forwarded = []os.Signal{
 }
 
 // receiveSignals starts to receive signals for the program.
-func (p *Process) receiveSignals() {
+func (p *Process) receiveSignals(background bool) {
 	for _, s := range forwarded {
-		if !signal.Ignored(s) {
+		withheld := background && slices.Contains(interrupts, s.(syscall.Signal))
+		if !withheld && !signal.Ignored(s) {
 			signal.Notify(p.signals, s)
 		}
 	}
@@ -66,7 +68,7 @@ func (p *Process) forward(grace, drain time.Duration, instead func(*Process)) {
 		}
 	}
 
-	var terminates <-chan time.Time // while a SIGTERM is held back; see serviceStopTime
+	var terminates <-chan time.Time // while a SIGTERM is held back; see ServiceStopTime
 	var retry <-chan time.Time      // while the program waits for the terminal
 	tries := 0
 	for {
@@ -79,7 +81,7 @@ func (p *Process) forward(grace, drain time.Duration, instead func(*Process)) {
 			case stops && drained != nil:
 				endDrain(s) // the second signal is forwarded instead of the first
 			case s == syscall.SIGTERM && !p.together:
-				terminates = cmp.Or(terminates, time.After(serviceStopTime))
+				terminates = cmp.Or(terminates, time.After(ServiceStopTime))
 			case s == syscall.SIGCONT && !p.terminal.giveTo(p.pid): // it stays in the background
 			default:
 				p.Signal(s.(syscall.Signal))

@@ -206,11 +206,6 @@ func (s *supervisor) forward(sig syscall.Signal) {
 	}
 }
 
-// serviceStopTime is how long a service manager may take to send SIGTERM to one process after the
-// other. systemd begins with the caller, and nothing tells that signal from one for the caller
-// alone. So the caller holds SIGTERM back for this time.
-const serviceStopTime = 100 * time.Millisecond
-
 // serviceStops reports whether all processes have just got SIGTERM from outside. The witness alone
 // doesn't show that, because of a script's "kill 0". Nor does the supervisor, because of pkill.
 func (s *supervisor) serviceStops() bool {
@@ -250,7 +245,7 @@ func controlGroup(pid int) string {
 // awaitServiceStop lets the SIGTERM of a whole service reach the witness, if the program has
 // already died of it.
 func (s *supervisor) awaitServiceStop() {
-	end := earlier(clock()+serviceStopTime, s.until)
+	end := earlier(clock()+ServiceStopTime, s.until)
 	for len(s.direct) > 0 && !s.ends && !s.received.has(syscall.SIGTERM) && clock() < end {
 		time.Sleep(time.Millisecond)
 		s.look()

@@ -61,17 +61,17 @@ func Start(c Command) (*Process, error) {
 	in, isFile := c.Stdin.(*os.File)
 	together := isFile && p.terminal == nil && keepsOrphans && term.IsTerminal(int(in.Fd()))
 	p.foreground, p.together = p.terminal != nil, together
-	if !p.foreground && !together {
+	if !p.foreground && !together && !c.Background {
 		p.terminal = controllingTerminal()
 	}
 
 	running.Add(1)
-	p.receiveSignals()
+	p.receiveSignals(c.Background)
 	err := p.supervise(&c, together)
 	if err == nil {
 		err = p.startProgram(&plan{
 			Path: program.Path, Args: bytesOf(program.Args), Env: bytesOf(program.Environ()), Terminal: p.foreground, Lends: p.terminal.inFront(), Together: together, Grace: c.Grace,
-			Until: until, Reserve: c.Reserve, Reload: c.Reload, Secrets: c.Secrets, KeepsGrant: c.Grant != "",
+			Until: until, Reserve: c.Reserve, Reload: c.Reload, Secrets: c.Secrets, KeepsGrant: c.Grant != "", Background: c.Background,
 		})
 	}
 	if err != nil {

@@ -50,7 +50,9 @@ func Start(c Command) (*Process, error) {
 		return nil, fmt.Errorf("couldn't create a job object: %w", err)
 	}
 	p := &Process{program: suspended(&c), job: job, until: c.Deadline, signals: make(chan os.Signal, 16), done: make(chan struct{})}
-	signal.Notify(p.signals, os.Interrupt, syscall.SIGTERM)
+	if !c.Background {
+		signal.Notify(p.signals, os.Interrupt, syscall.SIGTERM)
+	}
 	if err := p.start(&c); err != nil {
 		p.release()
 		return nil, err

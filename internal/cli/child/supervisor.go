@@ -40,6 +40,7 @@ type plan struct {
 	Secrets   []Secret
 
 	KeepsGrant bool // see Command.Grant
+	Background bool // see Command
 }
 
 // order is a later message to the supervisor: a signal for the program, or a call of Stop,
@@ -128,6 +129,9 @@ func supervise(control *os.File) {
 		if !signal.Ignored(s) {
 			signal.Notify(make(chan os.Signal, 1), s)
 		}
+	}
+	if p.Background {
+		leaveTerminal()
 	}
 	if p.Lends { // a shell ignores these in $(...), and a program that inherited that couldn't ask
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGTTIN, syscall.SIGTTOU)

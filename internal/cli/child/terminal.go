@@ -40,6 +40,14 @@ var controllingTerminal = sync.OnceValue(func() *terminal {
 	return &terminal{fd}
 })
 
+// leaveTerminal lets a prompt of this process's children fail, instead of suspending them for ever.
+// A new session would do that too, but an outer command would take them for daemons.
+func leaveTerminal() {
+	if t := controllingTerminal(); t != nil {
+		unix.IoctlSetInt(t.fd, unix.TIOCNOTTY, 0)
+	}
+}
+
 // front returns the process group in the foreground, or 0 if it is unknown.
 func (t *terminal) front() int {
 	group, _ := unix.IoctlGetInt(t.fd, unix.TIOCGPGRP)

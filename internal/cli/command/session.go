@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"errors"
+	"sync"
 	"syscall"
 	"time"
 
@@ -13,6 +14,37 @@ import (
 // InSessions calls work with one new session after the other, until it returns false, and closes each of them. The first
 // session must open within --timeout, and later ones before ctx ends. The error says why no session was opened.
 func (a *Invocation) InSessions(ctx context.Context, name string, ttl time.Duration, work func(*coord.Session) (again bool)) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	done := false
+	err := a.WithSessionClient(ctx, func(ctx context.Context, client *coord.Client, opened func() bool) error {
+		return client.Keeper(nil, coord.TTL(ttl), coord.Name(name)).Run(ctx, func(_ context.Context, s *coord.Session, _ func()) error {
+			if !opened() {
+				return context.DeadlineExceeded
+			}
+			a.UseSession(s, ttl)
+			if work(s) {
+				return coord.ErrSessionExpired
+			}
+			limited, cancel := a.parting(ctx)
+			defer cancel()
+			if err := s.Close(limited); err != nil {
+				a.Note("couldn't close the session, which expires within %s: %s", s.TTL(), partingReason(err))
+			}
+			done = true
+			stop() // or Run would begin again if the session was lost
+			return nil
+		})
+	})
+	if done {
+		return nil
+	}
+	return err
+}
+
+// WithSessionClient calls f with a client that opens the command's sessions. f's context ends after
+// --timeout, unless f has called opened by then, which reports whether that was in time.
+func (a *Invocation) WithSessionClient(ctx context.Context, f func(_ context.Context, _ *coord.Client, opened func() bool) error) error {
 	LeaveAtHangup(false)
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -29,34 +61,23 @@ func (a *Invocation) InSessions(ctx context.Context, name string, ttl time.Durat
 		return err
 	}
 	defer client.Close()
-	first, done := true, false
-	err = client.Keeper(nil, coord.TTL(ttl), coord.Name(name)).Run(ctx, func(_ context.Context, s *coord.Session, _ func()) error {
-		if first {
-			late.Stop()
-			if !limit.Stop() {
-				return context.DeadlineExceeded
-			}
-			first = false
-			a.NoteTTL(ttl, s.TTL())
-		}
-		go a.Staleness().Follow(s.States())
-		a.cluster = s.Conn().(recipe.Identifier).ClusterID()
-		if work(s) {
-			return coord.ErrSessionExpired
-		}
-		limited, cancel := a.parting(ctx)
-		defer cancel()
-		if err := s.Close(limited); err != nil {
-			a.Note("couldn't close the session, which expires within %s: %s", s.TTL(), partingReason(err))
-		}
-		done = true
-		stop(nil) // or Run would begin again if the session was lost
-		return nil
-	})
-	if done {
-		return nil
+	return f(ctx, client, sync.OnceValue(func() bool {
+		late.Stop()
+		return limit.Stop()
+	}))
+}
+
+// UseSession makes s the session of the command's notes and programs, unless it is that already.
+// ttl is the timeout that was requested.
+func (a *Invocation) UseSession(s *coord.Session, ttl time.Duration) {
+	a.cluster.Store(s.Conn().(recipe.Identifier).ClusterID())
+	last := a.session.Swap(s)
+	if last == nil {
+		a.NoteTTL(ttl, s.TTL())
 	}
-	return err
+	if last != s {
+		go a.Staleness().Follow(s.States())
+	}
 }
 
 // parting returns the context for giving up what the command has in the cluster. ctx may have

@@ -10,6 +10,6 @@ func Commands() command.Makers {
 		"lock": newLock, "elect": newElect, "once": newOnce, "barrier": newBarrier,
 		"locks": newLocks, "elections": newElections, "queues": newQueue, "barriers": newBarriers,
 		"latches": newLatch, "counters": newCounter, "groups": newGroup, "services": newServices,
-		"config": newConfig,
+		"config": newConfig, "shards": newShards,
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"sync/atomic"
 	"time"
 
@@ -113,11 +112,9 @@ func (o *popFlags) use(ctx context.Context, a *command.Invocation, s *coord.Sess
 
 // work is the worker of --keep.
 func (o *popFlags) work(ctx context.Context, a *command.Invocation, args []string) error {
-	// CheckFlags looks only for programs in PATH. A worker is restarted when it fails, and would use up the attempts of all items.
-	if shell, _ := a.Cmd.Flags().GetBool("shell"); len(args) > 1 && !shell {
-		if _, err := exec.LookPath(args[1]); err != nil {
-			return command.CannotRun(args[1], err)
-		}
+	// A worker is restarted when it fails, and would use up the attempts of all items.
+	if err := o.CheckProgram(args[1:]); err != nil {
+		return err
 	}
 	if o.drain > 0 {
 		defer context.AfterFunc(ctx, func() {
