@@ -102,6 +102,9 @@ func (p *Process) supervise(c *Command, together bool) error {
 		ExtraFiles: append(files, theirs), SysProcAttr: &syscall.SysProcAttr{Setpgid: !together},
 		WaitDelay: c.Grace + time.Second, // a daemon may keep a pipe open
 	}
+	if c.Background { // with a thread for each core, hundreds of supervisors would reach systemd's TasksMax
+		p.supervisor.Env = append(p.supervisor.Env, "GOMAXPROCS=1")
+	}
 	if err := startOwn(p.supervisor); err != nil {
 		ours.Close()
 		return fmt.Errorf("couldn't start the supervisor: %w", err)

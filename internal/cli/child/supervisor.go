@@ -105,6 +105,7 @@ type supervisor struct {
 	reserve time.Duration // part of that time between SIGTERM and SIGKILL
 	reload  syscall.Signal
 	out     *json.Encoder
+	idle    time.Duration // longest time between two looks at the program
 
 	together  bool           // see plan
 	innerAsks chan os.Signal // see askOuterCommand
@@ -138,6 +139,10 @@ func supervise(control *os.File) {
 	}
 
 	s := &supervisor{grace: p.Grace, until: p.Until, reserve: p.Reserve, reload: p.Reload, out: out, together: p.Together}
+	s.idle = surveyInterval // it is also short enough for timers that stop while the machine sleeps
+	if p.Background {       // hundreds of supervisors would keep a core busy
+		s.idle = longestPause
+	}
 	s.innerAsks = make(chan os.Signal, 1)
 	s.session, _ = unix.Getsid(0)
 	s.underInit = os.Getppid() == 1
@@ -287,7 +292,7 @@ func (s *supervisor) run(orders <-chan order, children <-chan childState) {
 			s.replaceWitness()
 		}
 
-		wait := surveyInterval // it is also short enough for timers that stop while the machine sleeps
+		wait := s.idle
 		now := clock()
 		if !s.ends && s.until > 0 {
 			if left := s.until - s.reserve - now; left > 0 {

@@ -3,6 +3,7 @@ package recipecmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -38,6 +39,15 @@ func namesOfShards(ctx context.Context, c *coord.Client) (names []string) {
 	return names
 }
 
+// explainOldMember replaces the "no such resource" of a member that lacks the routes of shards.
+func explainOldMember(err error) error {
+	if e, ok := errors.AsType[*command.Error](err); ok && strings.HasPrefix(e.Why, op.Unsupported.String()) {
+		e.Why = "unsupported: the member's release is too old to show or remove shards; workers can use it all the same"
+		e.Next = "name only upgraded members in --endpoints; for their versions: coord status"
+	}
+	return err
+}
+
 func listShards(g *command.Globals) *cobra.Command {
 	p := spec.Page{}
 	c := &cobra.Command{
@@ -53,7 +63,7 @@ func listShards(g *command.Globals) *cobra.Command {
 			return a.Listing("sets", p, [][]string{{"NAME", "SHARDS", "WORKERS", "NO OWNER"}}, func(p spec.Page) (_ []byte, _ string, rows [][]string, _ error) {
 				l, answer, err := command.Ask(ctx, a, spec.ListShards, &p, a.ReadHeader())
 				if err != nil {
-					return nil, "", nil, command.Failed(err, "list the sets of shards")
+					return nil, "", nil, explainOldMember(command.Failed(err, "list the sets of shards"))
 				}
 				for _, set := range l.Sets {
 					rows = append(rows, []string{command.Plain(set.Name), strconv.Itoa(set.Count), strconv.Itoa(set.Workers), strconv.Itoa(set.Unowned)})
@@ -88,7 +98,7 @@ func printShards(ctx context.Context, a *command.Invocation, args []string) erro
 	set, answer, err := command.Ask(ctx, a, spec.GetShards, &spec.PollNamed{Name: args[0]}, a.ReadHeader())
 	switch {
 	case err != nil:
-		return command.Failed(err, "show the shards %q", args[0])
+		return explainOldMember(command.Failed(err, "show the shards %q", args[0]))
 	case set.Count == 0:
 		return &command.Error{
 			Code: command.ExitNotFound, Err: fmt.Errorf("there is no set of shards %q", args[0]), Why: "its first worker creates it",
@@ -187,7 +197,7 @@ With another count, most keys belong to other shards.`,
 		Args:              aName(setOfShards, 0),
 		ValidArgsFunction: g.CompleteName(namesOfShards),
 		RunE: g.AsksForever(func(ctx context.Context, a *command.Invocation, args []string) error {
-			err := remove(ctx, a, setOfShards, spec.DeleteShards, args[0], nil)
+			err := explainOldMember(remove(ctx, a, setOfShards, spec.DeleteShards, args[0], nil))
 			return withNextStep(err, "stop all its workers first, or wait for the --ttl of one that was killed: "+command.Proposal("shards show", args[0]), op.NotEmpty)
 		}),
 	})

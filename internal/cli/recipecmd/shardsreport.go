@@ -37,7 +37,7 @@ func (r *shardReport) gap(worker string, why error) {
 	case why == nil:
 		r.a.Note("%s is a worker of %q", worker, r.name)
 	case errors.Is(why, coord.ErrNodeExists):
-		r.a.Warn("%s. Waiting for that; if it still runs, give this one another --worker", detail(why))
+		r.a.Warn("%s. This command waits for the id; to run both, give it another --worker", detail(why))
 	default:
 		r.a.Warn("%s can't take shards; still trying: %s", worker, r.a.AdviseIn(command.Reason(why)))
 	}
