@@ -43,13 +43,13 @@ func TestShardCommands(t *testing.T) {
 		d.shows(d.shell("coord shards show orders -o json"), `"count":4…"owners":[{"worker":"w`)
 		d.shows(d.shell("coord __complete shards show o"), "orders")
 		big := d.shell("coord shards show big")
-		d.shows(big, "w3 100 w3:80\ncoord shards show big -o raw")
+		d.shows(big, "w3 100 w3:80\ncoord shards show big…-o raw")
 		if raw := d.must("coord shards show big -o raw"); strings.Count(raw, "\tw3:80\n") != 100 || strings.Count(big.out, "\n") > 10 {
 			d.Errorf("want a short table, and a raw line for each shard; got\n%s\n%s", big.out, raw)
 		}
 
 		other := d.shell("coord shards run orders --count 5 -- true")
-		d.shows(other, "orders has 4 shards, not 5…stop all its workers…coord shards rm orders")
+		d.shows(other, "orders has 4 shards, not 5…stop all its workers…coord shards rm…orders")
 		inUse := d.shell("coord shards rm orders")
 		d.shows(inUse, "orders has 2 workers\nstop all its workers")
 		if other.code != command.ExitWrapper || inUse.code != command.ExitConflict {

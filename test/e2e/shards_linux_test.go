@@ -226,7 +226,8 @@ func TestShardPromises(t *testing.T) {
 	f.rest("SIGCONT")
 
 	frozen.cmd.Process.Kill()
-	f.start("frozen", hastyWorker, "STUBBORN=1")
+	frozen = f.start("frozen", hastyWorker, "STUBBORN=1")
+	f.await(frozen, "is a worker")
 	owners = f.rest("a crash and a quick restart")
 
 	for _, p := range c.members[1:] {
@@ -235,7 +236,7 @@ func TestShardPromises(t *testing.T) {
 	pollUntil(t, "the processes of a worker without a majority to end", func() bool {
 		return !slices.ContainsFunc(owners, func(o *spec.ShardOwner) bool { return o.Worker == "frozen" && f.runs(o.Token) })
 	})
-	f.await(f.workers["frozen"], "still trying")
+	f.await(frozen, "can't take shards; still trying")
 	for _, p := range c.members[1:] {
 		c.start(p)
 	}
@@ -270,12 +271,10 @@ echo "$COORD_SHARDS $COORD_SHARD of $COORD_SHARD_COUNT"
 "$0" shards run orders --count 1 -- true 2>&1 | head -1
 if [ -e first ]; then
 	"$0" set -q /x 2 --fence "$(cat first)" 2> /dev/null || echo refused
-	echo '{"ops":[{"op":"check","path":"/x"}]}' | COORD_GRANTS=$(cat grants) "$0" txn > /dev/null 2>&1 || echo refused
-	echo '{"ops":[{"op":"check","path":"/x"}]}' | "$0" txn > /dev/null && echo accepted
+	echo '{"ops":[{"op":"set","path":"/x","data":"3"}]}' | "$0" txn --idempotency-key k > /dev/null && echo accepted
 	exec sleep 1000
 fi
 echo "term:/shards/$COORD_SHARDS/owners/$COORD_SHARD=$COORD_FENCING_TOKEN" > first
-echo "$COORD_GRANTS" > grants
 "$0" set -q /x 1 --fence "$(cat first)" && echo accepted`
 	cmd := exec.Command(binary, "shards", "run", "orders", "--count", "1", "--ttl", "2m", "--", "sh", "-c", script, binary)
 	var out, errs liveLog
@@ -288,11 +287,11 @@ echo "$COORD_GRANTS" > grants
 	}
 	defer cmd.Process.Kill()
 
-	happensWithin(slowest, func() bool { return strings.Count(out.String(), "\n") >= 8 })
+	happensWithin(slowest, func() bool { return strings.Count(out.String(), "\n") >= 7 })
 	keys.WriteString("\x03")
 	cmd.Wait()
 	const each = "orders 0 of 1\ncoord: this command already runs under a shard of \"orders\"\n"
-	if want := each + "accepted\n" + each + "refused\nrefused\naccepted\n"; out.String() != want {
+	if want := each + "accepted\n" + each + "refused\naccepted\n"; out.String() != want {
 		t.Errorf("the processes printed\n%s\nwant\n%s\n%s", &out, want, &errs)
 	}
 	if want := "the process of shard 0 has exited with 0"; strings.Count(errs.String(), want) != 1 {

@@ -45,7 +45,7 @@ var otherCommands = []string{
 	"txn",
 
 	// These run a program, and --ttl is the timeout of their session. Package e2e tests them.
-	"lock", "elect", "once", "barrier", "queues pop", "groups join", "services register",
+	"lock", "elect", "once", "barrier", "queues pop", "groups join", "services register", "shards run",
 
 	// Their flags only have the names of guards.
 	"zookeeper export",

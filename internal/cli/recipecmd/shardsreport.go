@@ -2,7 +2,9 @@ package recipecmd
 
 import (
 	"cmp"
+	"context"
 	"errors"
+	"strings"
 	"sync"
 	"time"
 
@@ -38,6 +40,8 @@ func (r *shardReport) gap(worker string, why error) {
 		r.a.Note("%s is a worker of %q", worker, r.name)
 	case errors.Is(why, coord.ErrNodeExists):
 		r.a.Warn("%s. This command waits for the id; to run both, give it another --worker", detail(why))
+	case errors.Is(why, context.DeadlineExceeded): // Reason would blame --timeout
+		r.gap(worker, errors.New(strings.ReplaceAll(why.Error(), context.DeadlineExceeded.Error(), "no member has opened a session")))
 	default:
 		r.a.Warn("%s can't take shards; still trying: %s", worker, r.a.AdviseIn(command.Reason(why)))
 	}

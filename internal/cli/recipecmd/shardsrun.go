@@ -34,16 +34,16 @@ func runShards(g *command.Globals) *cobra.Command {
 		Long: `Become a worker, and run the program once for each shard that this worker owns. The first worker creates the
 set of shards, and all others must give the same --count. The command goes on after lost sessions and outages.
 
-When a shard moves, its process and that one's children get SIGTERM and, after --grace, SIGKILL. The next owner begins
-when they have ended. If no member can be reached, or if this command is killed or suspended, they are stopped before
-another worker can begin. The time between the two signals is then at most a third of --ttl. Only writes with the
-fencing token are always safe. A process that exits by itself, even with 0, is started again after 1s to 30s.
+When a shard moves, its process and all that it has started get SIGTERM and, after --grace, SIGKILL. The next owner
+begins when they have ended. If no member can be reached, or if this command is killed or suspended, they are stopped
+before another worker can begin. The time between the two signals is then at most a third of --ttl. Only writes with
+the fencing token are always safe. A process that exits by itself, even with 0, is started again after 1s to 30s.
 
 After SIGINT, SIGTERM, SIGHUP or SIGQUIT, the command hands all its shards over in the same way. It forwards only
 SIGUSR1 and SIGUSR2. The processes share its output, and have no input and no terminal.
 
-A process gets the cluster and the caller of this command, and the variables that coord elect --help lists for every
-program, such as COORD_GRANTS (what fences coord txn). It also gets:
+A process gets the cluster and the caller of this command. Like the program of coord elect, it has COORD_ENDPOINTS,
+COORD_SESSION (which all processes share), COORD_SESSION_SECRET_FILE, COORD_OUTER_SESSIONS and COORD_GRANTS, and also:
 
   COORD_SHARDS          the name of the set
   COORD_SHARD           the number of its shard, from 0
