@@ -46,9 +46,11 @@ func (s *supervisor) end(why endReason, kill time.Duration) {
 	s.why = why
 	s.kill = kill
 	left := s.left()
-	if why != byItself {
+	switch {
+	case s.serviceStops(): // they have just got it
+	case why != byItself:
 		s.signal(left, syscall.SIGTERM)
-	} else if !s.serviceStops() {
+	default:
 		s.terminate(left, s.session)
 	}
 	s.signal(left, syscall.SIGCONT) // a suspended process wouldn't receive SIGTERM
