@@ -15,8 +15,8 @@ import (
 )
 
 // Keeper runs work that outlives a session: when a session is lost, it opens a new one and starts the work again. The
-// functions Keep of the packages discovery, group, election, queue and shard take one. A Keeper needs no closing, and is safe for
-// concurrent use.
+// functions Keep of the packages discovery, group, election, queue and shard take one. A Keeper
+// needs no closing, and is safe for concurrent use.
 type Keeper struct {
 	c      *Client
 	report func(error)

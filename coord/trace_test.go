@@ -69,7 +69,8 @@ func (l *spanLog) take(t testing.TB) []string {
 	return spans
 }
 
-// hasNoCaller reports whether a span is that of a request by which a Cache or Balancer keeps current.
+// hasNoCaller reports whether a span is that of a request by which a Cache or Balancer keeps
+// current.
 func hasNoCaller(span string) bool { return strings.HasPrefix(span, " > ") }
 
 func TestTraceOfRequests(t *testing.T) {
@@ -102,7 +103,8 @@ func TestTraceOfRequests(t *testing.T) {
 	})
 }
 
-// TestTraceOfWaits: each request of a wait is its child, also those that leave a line after a timeout.
+// TestTraceOfWaits: each request of a wait is its child, also those that leave a line after a
+// timeout.
 func TestTraceOfWaits(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {
 		var log spanLog
@@ -151,7 +153,8 @@ func TestTraceOfWaits(t *testing.T) {
 	})
 }
 
-// TestTraceOfRelease: a release belongs to its caller, not to the wait or the opener of the session.
+// TestTraceOfRelease: a release belongs to its caller, not to the wait or the opener of the
+// session.
 func TestTraceOfRelease(t *testing.T) {
 	clustertest.Run(t, 1, func(w *clustertest.World) {
 		var log spanLog

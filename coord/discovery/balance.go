@@ -115,8 +115,9 @@ func (b *Balancer) awaitInstances(ctx context.Context) (err error) {
 	return err
 }
 
-// Pick returns the next instance. The first call waits until the instances are known. The error is ErrNoInstance if
-// there is no usable instance. While the service can't be read, for example without the right, the error says why.
+// Pick returns the next instance. The first call waits until the instances are known. The error is
+// ErrNoInstance if there is no usable instance. While the service can't be read, for example
+// without the right, the error says why.
 func (b *Balancer) Pick(ctx context.Context) (Instance, error) {
 	b.begin.Do(func() { go b.follow() })
 	if err := b.awaitInstances(ctx); err != nil {

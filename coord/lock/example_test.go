@@ -205,7 +205,8 @@ func timestamp(s *coord.Session, held *lock.Held) (time.Time, error) {
 	return now, nil
 }
 
-// Each worker gets a small number of its own, and can use it only while it holds that number's lock.
+// Each worker gets a small number of its own, and can use it only while it holds that number's
+// lock.
 func Example_workerIDs() {
 	ctx := context.Background()
 	_, session, end := dial(ctx)

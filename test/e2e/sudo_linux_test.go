@@ -186,8 +186,8 @@ func TestDaemonOfAnotherUser(t *testing.T) {
 
 	const inSession = `setpriv --reuid 65534 sh -c 'sleep 1000 >&- 2>&- & echo $!'`
 
-	// A daemon that a survey finds before it detaches looks like the job of a stopped step, and keeps
-	// the grant. So the script suspends the supervisor while it starts one.
+	// A daemon that a survey finds before it detaches looks like the job of a stopped step, and
+	// keeps the grant. So the script suspends the supervisor while it starts one.
 	const betweenSurveys = `kill -STOP $PPID; until grep -q '^State:.T' /proc/$PPID/status; do sleep 0.01; done; ` +
 		inSession + `; kill -CONT $PPID`
 

@@ -1,5 +1,5 @@
-// Package otel_test runs the manual's adapter for OpenTelemetry against the real SDK. It is a module
-// of its own, so that coord doesn't require OpenTelemetry.
+// Package otel_test runs the manual's adapter for OpenTelemetry against the real SDK. It is a
+// module of its own, so that coord doesn't require OpenTelemetry.
 package otel_test
 
 import (

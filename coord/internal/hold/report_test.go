@@ -55,8 +55,8 @@ func (o *observed) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// expect checks the counts that aren't 0, and that the log has one warning that matches pattern. For
-// the pattern "", it must have none.
+// expect checks the counts that aren't 0, and that the log has one warning that matches pattern.
+// For the pattern "", it must have none.
 func (o *observed) expect(counts map[string]uint64, pattern string) {
 	o.Helper()
 	time.Sleep(2 * clustertest.TTL)

@@ -234,8 +234,8 @@ func (s *supervisor) markAtEnd(f family) {
 		case r.detached == 0, justDetached && r.programsChild == p.pid:
 			r.mark = work
 		case justDetached && reportsStop && r.detached > r.found && p.session == s.session:
-			// A step of sudo. A server under nohup looks the same if a survey has found it before its
-			// parent exited, but a job beside the next holder does more harm than a kept grant.
+			// A step of sudo. A server under nohup looks the same if a survey has found it before
+			// its parent exited, but a job beside the next holder does more harm than a kept grant.
 			r.mark = work
 		case explained: // a handler may have started a daemon
 		case justDetached, reportsStop && r.wasLongAwaited():

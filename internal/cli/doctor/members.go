@@ -145,6 +145,7 @@ func incomplete(c *Cluster) (all []health.Finding) {
 			step("full quotas", "coord", "quotas", "ls"),
 			step("backlogs and failed items", "coord", "queues", "ls"),
 			step("failed and overdue jobs", "coord", "once", "ls"),
+			step("shards without an owner", "coord", "shards", "ls"),
 			step("holders and waiters", "coord", "locks", "ls")))
 	}
 	if slices.ContainsFunc(c.Members, func(m Member) bool { return m.TokensHidden }) {

@@ -17,13 +17,14 @@ import (
 	"unicode/utf8"
 
 	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
 
 // Dir is the directory of all sets of shards.
-const Dir = "/shards"
+const Dir = recipenode.ShardsDir
 
 const (
 	// MaxCount is the highest number of shards in a set. The last worker must be able to own them
@@ -41,7 +42,7 @@ const (
 
 // countFormat is the data of a set's node. It names the recipe, because other programs may keep
 // nodes below Dir.
-const countFormat = `{"recipe":"shards","count":%d}`
+const countFormat = recipenode.ShardsMark + `"count":%d}`
 
 // Set is a set of shards. It can be used by several goroutines.
 type Set struct {
