@@ -16,13 +16,17 @@ import (
 func (a *Invocation) InSessions(ctx context.Context, name string, ttl time.Duration, work func(*coord.Session) (again bool)) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	done := false
+	first, done := true, false
 	err := a.WithSessionClient(ctx, func(ctx context.Context, client *coord.Client, opened func() bool) error {
 		return client.Keeper(nil, coord.TTL(ttl), coord.Name(name)).Run(ctx, func(_ context.Context, s *coord.Session, _ func()) error {
 			if !opened() {
 				return context.DeadlineExceeded
 			}
-			a.UseSession(s, ttl)
+			if first {
+				first = false
+				a.NoteTTL(ttl, s.TTL())
+			}
+			a.UseSession(s)
 			if work(s) {
 				return coord.ErrSessionExpired
 			}
@@ -67,17 +71,10 @@ func (a *Invocation) WithSessionClient(ctx context.Context, f func(_ context.Con
 	}))
 }
 
-// UseSession makes s the session of the command's notes and programs, unless it is that already.
-// ttl is the timeout that was requested.
-func (a *Invocation) UseSession(s *coord.Session, ttl time.Duration) {
-	a.cluster.Store(s.Conn().(recipe.Identifier).ClusterID())
-	last := a.session.Swap(s)
-	if last == nil {
-		a.NoteTTL(ttl, s.TTL())
-	}
-	if last != s {
-		go a.Staleness().Follow(s.States())
-	}
+// UseSession makes s the session of the command's notes and programs.
+func (a *Invocation) UseSession(s *coord.Session) {
+	go a.Staleness().Follow(s.States())
+	a.cluster = s.Conn().(recipe.Identifier).ClusterID()
 }
 
 // parting returns the context for giving up what the command has in the cluster. ctx may have

@@ -133,6 +133,25 @@ type shardWorker struct {
 	// cores from the session's keep-alives.
 	starting chan struct{}
 	hasRun   atomic.Bool // any process has started
+
+	mu        sync.Mutex
+	session   *coord.Session // of the latest shard
+	inSession *command.Invocation
+}
+
+// invocationIn returns a copy of the invocation that uses s. Shards of an earlier session may still
+// read theirs.
+func (w *shardWorker) invocationIn(s *coord.Session) *command.Invocation {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.session == nil {
+		w.a.NoteTTL(w.TTL(), s.TTL())
+	}
+	if w.session != s {
+		w.session, w.inSession = s, new(*w.a)
+		w.inSession.UseSession(s)
+	}
+	return w.inSession
 }
 
 func (w *shardWorker) keep(ctx context.Context, client *coord.Client, opened func() bool) error {
@@ -152,7 +171,6 @@ func (w *shardWorker) keep(ctx context.Context, client *coord.Client, opened fun
 
 // serve runs the process of a shard, and returns when that has ended.
 func (w *shardWorker) serve(ctx context.Context, t *shard.Term) error {
-	w.a.UseSession(t.Session(), w.TTL())
 	w.report.add(1)
 	defer w.report.add(-1)
 
@@ -165,7 +183,7 @@ func (w *shardWorker) serve(ctx context.Context, t *shard.Term) error {
 
 	var result *child.Result
 	token := fmt.Sprint(t.Token().Zxid)
-	err := w.RunProgram(ctx, w.a, t.Session(), command.Hold{
+	err := w.RunProgram(ctx, w.invocationIn(t.Session()), t.Session(), command.Hold{
 		What: fmt.Sprintf("shard %d of %q", t.Shard(), w.name), Ctx: t.Context(), Limit: ctx, Background: true,
 		Locks: []command.ScriptLock{{Name: t.Token().Dir, Token: token, Term: true}},
 		Env: []string{
