@@ -21,7 +21,8 @@ type Client struct {
 	closed   bool
 	closing  bool // Shutdown has begun
 
-	farewells sync.WaitGroup // of closed sessions that the cluster may still have
+	owed      []<-chan struct{} // see owe
+	farewells sync.WaitGroup    // of closed sessions that the cluster may still have
 }
 
 // dialLimit limits Dial if its context has no deadline.
@@ -58,7 +59,8 @@ func Dial(ctx context.Context, opts ...Option) (*Client, error) {
 	return c, nil
 }
 
-// withdrawTime is how long Client.Close, which has no context, lets waiters leave their lines.
+// withdrawTime is how long Client.Close, which has no context, lets waiters leave their lines, and
+// the sessions of Keepers that have returned end.
 const withdrawTime = 500 * time.Millisecond
 
 // Close closes the connections of the Client and its sessions, and returns when their goroutines have ended. Sessions
@@ -97,6 +99,7 @@ func (c *Client) Close() error {
 		s.abandon()
 	}
 
+	c.awaitOwed(soon)
 	c.e.close()
 	c.farewells.Wait()
 	c.cfg.comparison.close()
@@ -144,6 +147,9 @@ func (c *Client) Shutdown(ctx context.Context) error {
 	for i, s := range sessions {
 		all.Go(func() { errs[i] = s.close(ctx) })
 	}
+	late, stop := background.Graced(ctx)
+	defer stop()
+	c.awaitOwed(late)
 	all.Wait()
 	return errors.Join(errs...)
 }

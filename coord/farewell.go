@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/coord-kv/coord/coord/internal/background"
@@ -111,4 +112,29 @@ func (c *Client) sendOff(e *engine) <-chan struct{} {
 		e.farewell(c.e.life)
 	})
 	return done
+}
+
+// owe records the farewell of a Keeper's session. The program doesn't know that session, and may
+// close the Client right after the Keeper has returned, which must not cut the farewell short.
+func (c *Client) owe(farewell <-chan struct{}) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.owed = append(slices.DeleteFunc(c.owed, func(done <-chan struct{}) bool { return !isOpen(done) }), farewell)
+}
+
+// awaitOwed waits for those farewells, up to farewellTime or the end of ctx, and forgets them.
+func (c *Client) awaitOwed(ctx context.Context) {
+	c.mu.Lock()
+	owed := c.owed
+	c.owed = nil
+	c.mu.Unlock()
+
+	ctx, cancel := context.WithTimeout(ctx, farewellTime)
+	defer cancel()
+	for _, done := range owed {
+		select {
+		case <-done:
+		case <-ctx.Done():
+		}
+	}
 }

@@ -63,7 +63,7 @@ func (k *Keeper) Run(ctx context.Context, work func(ctx context.Context, s *Sess
 				gap = why
 				k.report(gap)
 			}
-			again, err = use(ctx, s, work, func() {
+			again, err = k.c.use(ctx, s, work, func() {
 				if !held {
 					held = true
 					gap = nil
@@ -117,15 +117,17 @@ func successors() SessionOption {
 }
 
 // use calls work, and closes the session. If the session was lost, the error is the reason.
-func use(ctx context.Context, s *Session, work func(context.Context, *Session, func()) error, ready func()) (lost bool, err error) {
+func (c *Client) use(ctx context.Context, s *Session, work func(context.Context, *Session, func()) error, ready func()) (lost bool, err error) {
 	late, stop := background.Graced(ctx)
 	defer stop()
 	defer func() {
 		if background.Wait(late, s.Conn()) == nil {
-			_ = s.Close(ctx) // after an error, the Client goes on trying
+			if s.Close(ctx) != nil {
+				c.owe((*s.sendOff)())
+			}
 		} else if !s.e.keepForFunctions(s.endLate) { // a call of work has already waited for the cluster in vain
 			s.e.close()
-			(*s.sendOff)()
+			c.owe((*s.sendOff)())
 		}
 	}()
 	within, cancel := context.WithCancelCause(ctx)

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/discovery"
 	"github.com/coord-kv/coord/coord/election"
@@ -204,4 +205,30 @@ func TestShutdown(t *testing.T) {
 		}
 		k.expect()
 	})
+}
+
+// Keep doesn't wait for a slow cluster, so the end of the Client must.
+func TestClientEndsTheSessionOfAKeeper(t *testing.T) {
+	for name, end := range map[string]func(*coord.Client) error{
+		"Close":    (*coord.Client).Close,
+		"Shutdown": func(c *coord.Client) error { return c.Shutdown(context.Background()) },
+	} {
+		clustertest.Run(t, 1, func(w *clustertest.World) {
+			c := w.Cluster.Client(w)
+			k := keptThings["candidate"].start(w.T, c)
+			k.expect(nil)
+
+			w.Cluster.Pause(0)
+			k.stop()
+			<-k.result
+			defer time.AfterFunc(100*time.Millisecond, func() { w.Cluster.Resume(0) }).Stop()
+			clustertest.Must(0, end(c))
+
+			w.Cluster.Resume(0)
+			list, _, err := coord.Ask(w.Context(), w.Client, spec.ListSessions, &spec.SessionPage{})
+			if err != nil || len(list.Sessions) > 0 {
+				w.Errorf("after %s, the sessions are %+v, %v; want none", name, list, err)
+			}
+		})
+	}
 }
