@@ -46,8 +46,10 @@ func breakHolder(ctx context.Context, c recipe.Conn, dir string, token op.Zxid, 
 	txn, record := new(op.Txn), ""
 	if refusal == nil {
 		var err error
-		record, err = recordOf(ctx, c, dir, h.Token)
-		if err != nil {
+		if h.Token, err = fencingToken(ctx, c, h); err != nil {
+			return nil, err
+		}
+		if record, err = recordOf(ctx, c, dir, h.Token); err != nil {
 			return nil, err
 		}
 		txn.Then = breaking(i, h, record, by, attempt.Repeats(c))
@@ -66,6 +68,19 @@ func breakHolder(ctx context.Context, c recipe.Conn, dir string, token op.Zxid, 
 		return nil, notHolder
 	}
 	return nil, errChanged
+}
+
+// fencingToken returns the token under which the history has a holder. That of an election's leader
+// is its term.
+func fencingToken(ctx context.Context, r recipe.Reader, h Participant) (op.Zxid, error) {
+	if h.grace == 0 { // it is no candidate
+		return h.Token, nil
+	}
+	l, err := LeaderOf(ctx, r, op.Parent(h.Path))
+	if err != nil || l.node != op.Base(h.Path) {
+		return h.Token, err
+	}
+	return l.Token, nil
 }
 
 // findHolder returns the holder with this token, or the first one. look may list only the first participant of a long wait
@@ -125,6 +140,7 @@ func brokenIn(res *op.Result, dir string, planned Participant) *Participant {
 	if record := res.Results[len(res.Results)-1]; record.Data != nil {
 		t := pastHolderOf(op.Node{Data: record.Data, Stat: *record.Stat})
 		h.Session, h.Since = t.Session, t.Since
+		h.Token = t.Token
 	}
 	return &h
 }
