@@ -53,6 +53,8 @@ type run struct {
 	fail     chan error
 	asked    time.Time // when its context has ended
 	returned bool
+
+	hangsAlone bool
 }
 
 func newFleet(w *clustertest.World, count int) *fleet {
@@ -101,7 +103,7 @@ func (f *fleet) serve(ctx context.Context, p *process, term *shard.Term) error {
 	}
 
 	var hangs bool
-	f.locked(func() { r.asked, hangs = time.Now(), p.hangs })
+	f.locked(func() { r.asked, hangs = time.Now(), p.hangs || r.hangsAlone })
 	if hangs {
 		<-f.unhang
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/coord-kv/coord/coord/election"
@@ -25,6 +26,8 @@ type result struct {
 	shard   int
 	pause   time.Duration // before the next job; 0 unless this one has failed
 	refusal error         // of the campaign
+
+	term *election.Term // whose work has stopped, if the worker is leaving; see leave
 }
 
 // runJob campaigns for a shard after a pause, and serves it for one term or until wanted ends. ctx
@@ -35,17 +38,20 @@ func (w *worker) runJob(ctx, wanted context.Context, shard int, pause time.Durat
 	}
 
 	longer := min(max(2*pause, minPause), maxPause)
-	e := election.New(w.session, w.set.Election(shard), election.Candidate(w.self.ID), election.Value(w.self.Value))
-	term, err := e.Campaign(wanted)
+	term, err := w.campaign(wanted, shard)
 	switch {
 	case err != nil && wanted.Err() != nil:
 		return result{shard: shard}
 	case err != nil:
-		return result{shard, longer, fmt.Errorf("couldn't get shard %d of %s: %w", shard, w.name, err)}
+		return result{shard: shard, pause: longer, refusal: fmt.Errorf("couldn't get shard %d of %s: %w", shard, w.name, err)}
 	}
 
 	began := time.Now()
 	w.own(wanted, &Term{shard, w.session, term})
+	if ctx.Err() != nil {
+		return result{shard: shard, term: term}
+	}
+
 	recipe.CleanupFailed(w.session.Conn(), term.Resign(ctx))
 	switch {
 	case wanted.Err() != nil:
@@ -54,6 +60,20 @@ func (w *worker) runJob(ctx, wanted context.Context, shard int, pause time.Durat
 		return result{shard: shard, pause: minPause}
 	}
 	return result{shard: shard, pause: longer}
+}
+
+// campaign returns when the worker owns a shard. It counts for maxRequests until it is a candidate.
+func (w *worker) campaign(ctx context.Context, shard int) (*election.Term, error) {
+	select {
+	case w.entering <- struct{}{}:
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	entered := sync.OnceFunc(func() { <-w.entering })
+	defer entered()
+
+	return election.New(w.session, w.set.Election(shard),
+		election.Candidate(w.self.ID), election.Value(w.self.Value), election.OnWait(func(int) { entered() })).Campaign(ctx)
 }
 
 // errReturned is the failure of a function that has returned nil too early.

@@ -32,12 +32,11 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/election"
 	"github.com/coord-kv/coord/internal/recipe/shard"
-	"github.com/coord-kv/coord/op"
 )
 
 // ErrMismatch is for errors.Is: the set has another number of shards, or its node has the data of
 // another program.
-var ErrMismatch error = &coord.Error{Code: op.PreconditionFailed}
+var ErrMismatch = shard.ErrMismatch
 
 // Of returns the shard of a key: the CRC-32 (IEEE, as in zlib) of its bytes, modulo count. Without
 // shards it returns -1, which has no owner.

@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/election"
 	"github.com/coord-kv/coord/coord/internal/clustertest"
+	"github.com/coord-kv/coord/coord/lock"
 	"github.com/coord-kv/coord/coord/shard"
 	recipe "github.com/coord-kv/coord/internal/recipe/shard"
 	"github.com/coord-kv/coord/op"
@@ -218,7 +220,7 @@ func TestChangeOfCount(t *testing.T) {
 		f.startAll(1)
 
 		err := shard.Keep(f.Context(), f.Client.Keeper(nil), setName, 16, nil)
-		wantError(err, op.PreconditionFailed, "has 8 shards, not 16; to change that, stop all its workers, and run: coord shards rm orders")
+		wantError(err, op.BadRequest, "has 8 shards, not 16; to change that, stop all its workers, and run: coord shards rm orders")
 		wantError(set.Remove(f.Context()), op.NotEmpty, `1 worker, such as "w0"`)
 
 		f.workers["w0"].stop()
@@ -283,5 +285,37 @@ func TestLargestSet(t *testing.T) {
 		f.wantStarts(soon, "a join", recipe.MaxCount/2)
 		f.kill(first)
 		f.wantStarts(afterExpiry, "a kill", recipe.MaxCount/2)
+	})
+}
+
+func TestSlowShardDelaysNoOtherAtADrain(t *testing.T) {
+	inFleet(t, 1, 8, func(f *fleet) {
+		f.startAll(2)
+		slow := f.runOf(0)
+		f.locked(func() { slow.hangsAlone = true })
+		slow.stop()
+
+		time.Sleep(soon)
+		f.locked(func() {
+			if f.starts != 3 {
+				f.Errorf("%d shards have moved while one of four still stops, want 3", f.starts)
+			}
+		})
+		f.drain(slow.id)
+		f.wantStarts(soon, "the drain", 4)
+	})
+}
+
+func TestBrokenTermIsInTheHistory(t *testing.T) {
+	inFleet(t, 1, 1, func(f *fleet) {
+		f.startAll(1)
+		token := f.runOf(0).term.Token()
+		clustertest.Must(0, lock.Break(f.Context(), f.Client, token.Dir, 0, "ann"))
+		f.wantStarts(soon, "a broken term", 1)
+
+		history := clustertest.Must(election.Inspect(f.Context(), f.Client, token.Dir)).History
+		if len(history) != 1 || history[0].Token != token.Zxid || history[0].By != "ann" {
+			f.Errorf("history = %+v, want the term %d, broken by ann", history, token.Zxid)
+		}
 	})
 }

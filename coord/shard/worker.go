@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/coord/election"
 	"github.com/coord-kv/coord/coord/internal/background"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/shard"
 	"github.com/coord-kv/coord/op"
@@ -23,6 +26,11 @@ const (
 	maxSettles    = 5               // workers that keep changing prolong the wait to this many times
 )
 
+// maxRequests limits the shards for which a worker writes at once. A session's writes keep their
+// order, so under a limited rate, a long backlog would delay those of the shards' own work, and the
+// end of the session.
+const maxRequests = 32
+
 // worker is the part that one session takes in a set. It follows the plan by starting and ending a
 // job for each shard. Only the goroutine of run changes it.
 type worker struct {
@@ -35,15 +43,16 @@ type worker struct {
 	stopTimeout time.Duration
 
 	state    *shard.State
-	plan     *shard.Plan // nil while the workers settle
+	plan     *shard.Plan // nil until settled fires
 	settled  *time.Timer
 	changing time.Time // since when the workers settle; zero if they don't
 	cold     bool      // no shard had an owner when one of them joined
 
-	jobs    map[int]context.CancelFunc // by shard, until the job has reported its end
-	ended   chan result
-	pauses  map[int]time.Duration // before the next job of a shard whose last one has failed
-	refused map[int]bool          // planned shards whose last campaign has failed
+	jobs     map[int]context.CancelFunc // by shard, until the job has reported its end
+	ended    chan result
+	entering chan struct{}         // has a token for each job that is becoming a candidate
+	pauses   map[int]time.Duration // before the next job of a shard whose last one has failed
+	refused  map[int]bool          // planned shards whose last campaign has failed
 }
 
 func join(
@@ -64,7 +73,7 @@ func join(
 	return &worker{
 		session: s, name: name, set: set, count: count, self: self, serve: serve, stopTimeout: o.stopTimeout,
 		state: set.NewState(), settled: time.NewTimer(coldStartTime),
-		jobs: map[int]context.CancelFunc{}, ended: make(chan result),
+		jobs: map[int]context.CancelFunc{}, ended: make(chan result), entering: make(chan struct{}, maxRequests),
 		pauses: map[int]time.Duration{}, refused: map[int]bool{},
 	}, nil
 }
@@ -111,10 +120,9 @@ func (w *worker) run(ctx context.Context, ready func()) error {
 
 // follow starts and ends jobs, and returns the reason why the worker must leave.
 func (w *worker) follow(ctx context.Context, changes <-chan []coord.CacheChange) (err error) {
-	for err == nil {
+	for err == nil && ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
-			err = context.Cause(ctx)
 		case list := <-changes:
 			err = w.observe(ctx, list)
 		case <-w.settled.C:
@@ -124,7 +132,7 @@ func (w *worker) follow(ctx context.Context, changes <-chan []coord.CacheChange)
 			err = w.finish(ctx, r)
 		}
 	}
-	return err
+	return cmp.Or(err, context.Cause(ctx))
 }
 
 // observe takes the step from one state of the set to the next.
@@ -153,7 +161,8 @@ func (w *worker) observe(ctx context.Context, list []coord.CacheChange) error {
 
 	for _, shard := range shards {
 		if !w.plan.Follow(shard, w.state.Owner(shard).ID) {
-			w.replan(ctx)
+			w.plan = nil // a new one for each of many failures would cost quadratic time
+			w.settled.Reset(settleTime)
 			return nil
 		}
 	}
@@ -217,6 +226,9 @@ func (w *worker) start(ctx context.Context, shard int) {
 // finish records the end of a job, and starts the next one if the plan asks for it.
 func (w *worker) finish(ctx context.Context, r result) error {
 	delete(w.jobs, r.shard)
+	if r.term != nil { // ctx has just ended
+		recipe.CleanupFailed(w.session.Conn(), r.term.Resign(ctx))
+	}
 	if errors.Is(r.refusal, coord.ErrDenied) {
 		return r.refusal
 	}
@@ -247,11 +259,34 @@ func (w *worker) setRefusal(shard int, why error) {
 }
 
 // leave removes the worker, so that successors wait for its shards while their work stops. It
-// returns when all jobs have ended. ctx has ended.
+// returns when all work has stopped. ctx has ended.
+//
+// The end of the session then gives up all terms in one write. A term is given up before that only
+// if other work still stops when the successors have settled.
 func (w *worker) leave(ctx context.Context) {
 	conn := w.session.Conn()
 	recipe.CleanupFailed(conn, background.Finish(ctx, conn, func(ctx context.Context) error { return w.set.Leave(ctx, w.self) }))
-	for range w.jobs {
-		<-w.ended
+
+	stopping, stopped := context.WithCancel(context.WithoutCancel(ctx))
+	idle := make(chan *election.Term, len(w.jobs))
+	var resigning sync.WaitGroup
+	for range min(len(w.jobs), maxRequests) {
+		resigning.Go(func() {
+			_ = wakeup.Sleep(stopping, settleTime)
+			for term := range idle {
+				if stopping.Err() == nil {
+					recipe.CleanupFailed(conn, term.Resign(stopping))
+				}
+			}
+		})
 	}
+
+	for range w.jobs {
+		if r := <-w.ended; r.term != nil {
+			idle <- r.term
+		}
+	}
+	stopped()
+	close(idle)
+	resigning.Wait()
 }

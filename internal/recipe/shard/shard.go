@@ -79,15 +79,18 @@ func CheckWorker(count int, id, value string) error {
 	case id == "":
 		return nil
 	}
-	return recipe.CheckName(id)
+
+	if e, ok := errors.AsType[*op.Error](recipe.CheckName(id)); ok {
+		return op.Errorf(e.Code, "the worker's id: %s", e.Detail)
+	}
+	return nil
 }
 
 // races is the maximum number of attempts if other clients change the set at the same time.
 const races = 100
 
 // Join makes the session a worker, and creates the set if it is missing. The error is node_exists
-// if another session has this id, and precondition_failed if the set has another count or the node
-// is that of another program.
+// if another session has this id, and bad_request with the cause ErrMismatch.
 func (s *Set) Join(ctx context.Context, count int, id, value string) (Worker, error) {
 	if err := errors.Join(CheckWorker(count, "", value), recipe.CheckName(id)); err != nil {
 		return Worker{}, err
@@ -254,8 +257,12 @@ func (s *Set) notASet() error {
 	return s.refusal("%s has the data of another program; use another name", s.dir)
 }
 
+// ErrMismatch means that a set has another count, or that its node is that of another program.
+var ErrMismatch = errors.New("the set of shards doesn't match")
+
 func (s *Set) refusal(format string, args ...any) error {
-	return &op.Error{Code: op.PreconditionFailed, Outcome: op.Decided, Path: s.dir, Detail: fmt.Sprintf(format, args...)}
+	err := &op.Error{Code: op.BadRequest, Outcome: op.Decided, Path: s.dir, Detail: fmt.Sprintf(format, args...)}
+	return err.WithCause(ErrMismatch)
 }
 
 // countIn returns the count in the data of a set's node, or 0 for other data.
