@@ -339,7 +339,7 @@ func TestTeamsWarnOfMaxData(t *testing.T) {
 	if r := succeed(t, "", "teams", "add", "shop", "-q"); r.err != "" {
 		t.Errorf("the first team fits, but add says: %s", r.err)
 	}
-	expectParts(t, "teams add bank -q", 0, "the quotas of 2 teams allow about 288 MiB, but max-data is 200 MiB")
+	expectParts(t, "teams add bank -q", 0, "the quotas of 2 teams allow about 237 MiB, but max-data is 200 MiB")
 }
 
 func TestTeamsCantBench(t *testing.T) {

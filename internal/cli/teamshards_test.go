@@ -15,7 +15,6 @@ const aSet = `'{"recipe":"shards","count":2}'`
 func withoutShards(t *testing.T, name string) string {
 	token := outputOf(t, "teams add "+name)
 	outputOf(t, "rules rm --prefix /shards/"+name+"-")
-	outputOf(t, "quotas rm --prefix /shards/"+name+"-")
 	return token
 }
 
@@ -27,10 +26,10 @@ func TestTeamsGetShards(t *testing.T) {
 	t.Run("denial", func(t *testing.T) {
 		t.Setenv("COORD_TOKEN", token)
 		expectParts(t, create, 6, "an administrator can add it with: coord teams add")
-		expectParts(t, "get /shards/orders/workers/a", 6, "no rule gives the account shop read or write on /shards/orders;")
+		expectParts(t, "get /shards/eu/master", 6, "no rule gives the account shop read or write on /shards/eu/master;")
 	})
 
-	expectParts(t, "teams add shop", 0, "added: 1 rule and 1 quota")
+	expectParts(t, "teams add shop", 0, "added: 1 rule")
 	as(t, token, create)
 	expectParts(t, "teams rm shop -y", 0, "delete  /shards/shop-orders")
 	if left := teamParts(t) + outputOf(t, "ls -R /"); strings.Contains(left, "shop") {
@@ -59,6 +58,8 @@ func TestTeamsSpareDataInShards(t *testing.T) {
 		expectParts(t, "teams add shop", 0, "would take over /shards/shop-1", "coord rules set /shards/shop- --prefix shop=write")
 	}
 	expectParts(t, "rules test shop /shards/shop-1", 0, "may not")
+	expectParts(t, "teams add eu", 0, "another program has nodes such as /shards/shop-1")
+	expectParts(t, "rules test eu /shards/eu-2", 0, "may not")
 	outputOf(t, "teams rm shop -y")
 	as(t, other, "get /shards/shop-1", "set /shards/shop-1 still")
 }

@@ -40,7 +40,7 @@ func quotasOf(name string) (all []teamQuota) {
 			all = append(all, teamQuota{place{dir + "/" + name + "-", true}, spec.Quota{HardCount: nodes, HardBytes: bytes}})
 		}
 	}
-	add(50_000, 16*mib, "/queues", "/shards")
+	add(50_000, 16*mib, "/queues")
 	add(20_000, 16*mib, "/config")
 	add(20_000, 4*mib, "/once")
 	add(10_000, 1*mib, "/counters", "/fences", "/barriers", "/latches")
@@ -92,7 +92,7 @@ func (s *teamSetup) addLimits(ctx context.Context) error {
 func (s *teamSetup) addQuotas(ctx context.Context) error {
 	before := len(s.quotas)
 	for _, q := range quotasOf(s.name) {
-		if s.quota(q.place) != nil || (q.Prefix && !slices.Contains(s.places, q.place)) {
+		if s.quota(q.place) != nil {
 			continue
 		}
 		if err := s.addQuota(ctx, q); err != nil {

@@ -3,9 +3,13 @@ package admincmd
 import (
 	"context"
 	"slices"
+	"strings"
 
+	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/op"
 )
 
 // Below state version 12, /shards is a subtree like any other. So it may have somebody's data, or
@@ -29,6 +33,11 @@ func (s *teamSetup) includeShards(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	foreign, err := s.foreignInShards(ctx)
+	if err != nil {
+		return err
+	}
+	byHand := s.a.Advise("rules set " + p.args() + " " + grants(s.ownGrant()))
 
 	host := team{name: shardsTeam, places: placesOf(shardsTeam), rules: s.rules}
 	switch {
@@ -39,10 +48,31 @@ func (s *teamSetup) includeShards(ctx context.Context) error {
 		s.a.Warn("%s gets no rule for shards, because %s belongs to the team %s; move that to a team with another name, "+
 			"remove it, and run this again: %s", s.name, recipenode.ShardsDir, shardsTeam, s.a.Advise("teams add", s.name))
 	case len(used) > 0:
-		s.a.Warn("%s gets no rule for shards, because that would take over %s; if that is the team's, run this, and add the team again: %s",
-			s.name, some(used, 5), s.a.Advise("rules set "+p.args()+" "+grants(s.ownGrant())))
+		s.a.Warn("%s gets no rule for shards, because that would take over %s; if that is the team's, run: %s",
+			s.name, some(used, 5), byHand)
+	case len(foreign) > 0:
+		s.a.Warn("%s gets no rule for shards, because another program has nodes such as %s; if its names never begin with %[1]s-, run: %[3]s",
+			s.name, some(foreign, 2), byHand)
 	default:
 		s.places = all.places
 	}
 	return nil
+}
+
+// foreignInShards returns some children of the directory of shards that are no sets, and that no
+// prefix rule covers. Their program may create further names.
+func (t *team) foreignInShards(ctx context.Context) (paths []string, _ error) {
+	page, _, err := command.Ask(ctx, t.a, spec.ReadChildren, &spec.ChildrenPage{Path: recipenode.ShardsDir, Data: true, Limit: 100})
+	if err != nil {
+		return nil, unless(err, op.NoNode)
+	}
+
+	for _, child := range page.Children {
+		path := op.Join(recipenode.ShardsDir, child.Name)
+		isSet := child.Data != nil && strings.HasPrefix(*child.Data, recipenode.ShardsMark)
+		if !isSet && !slices.ContainsFunc(t.rules, func(r spec.Rule) bool { return r.Prefix && strings.HasPrefix(path, r.Path) }) {
+			paths = append(paths, path)
+		}
+	}
+	return paths, nil
 }

@@ -114,7 +114,8 @@ func recipeNode(path string) string {
 	if names[0] == "history" || names[0] == "waiting" {
 		names = names[1:]
 	}
-	if len(names) >= 2 && rulekey.IsRecipeDir(names[0]) {
+	// Other programs keep nodes below /shards, and the first request for a set names its own node.
+	if len(names) >= 2 && rulekey.IsRecipeDir(names[0]) && "/"+names[0] != recipenode.ShardsDir {
 		return "/" + names[0] + "/" + names[1]
 	}
 
