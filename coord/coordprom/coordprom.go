@@ -19,7 +19,8 @@
 //     and unknown (may have taken effect).
 //   - coord_client_requests_waiting and coord_client_watches: requests and watches in progress.
 //   - coord_client_request_duration_seconds and coord_client_wait_duration_seconds, by op and
-//     outcome: the [Histograms]. They include requests over HTTP. coord.Call lists the operations.
+//     outcome: the [Histograms]. Only they include requests over HTTP, and the opening and closing
+//     of sessions. coord.Call lists the operations.
 //
 // To register several clients in one registry, add labels that distinguish them with prometheus.WrapRegistererWith.
 package coordprom

@@ -259,8 +259,8 @@ func TestShardPromises(t *testing.T) {
 	}
 }
 
-// TestShardProcess: a process has its shard, its grant, and no terminal. It is started again when
-// it exits, and Ctrl-C ends the command.
+// TestShardProcess: a process has its shard, its token, and no terminal or session. It is started
+// again when it exits, and Ctrl-C ends the command.
 func TestShardProcess(t *testing.T) {
 	t.Parallel()
 	c := startSteadyCluster(t, 1)
@@ -271,7 +271,8 @@ echo "$COORD_SHARDS $COORD_SHARD of $COORD_SHARD_COUNT"
 "$0" shards run orders --count 1 -- true 2>&1 | head -1
 if [ -e first ]; then
 	"$0" set -q /x 2 --fence "$(cat first)" 2> /dev/null || echo refused
-	echo '{"ops":[{"op":"set","path":"/x","data":"3"}]}' | "$0" txn --idempotency-key k > /dev/null && echo accepted
+	"$0" create -q /alive --ephemeral 2> /dev/null || "$0" lock -q own -- "$0" create -q /alive --ephemeral > /dev/null && echo accepted
+	"$0" get /alive 2> /dev/null && echo its node outlives it
 	exec sleep 1000
 fi
 echo "term:/shards/$COORD_SHARDS/owners/$COORD_SHARD=$COORD_FENCING_TOKEN" > first

@@ -22,6 +22,7 @@ type shardReport struct {
 	a     *command.Invocation
 	name  string
 	count int
+	grace time.Duration
 
 	mu           sync.Mutex
 	owned, shown int
@@ -84,7 +85,7 @@ func (r *shardReport) stopping() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.owned > 0 && !r.stops {
-		r.a.Note("stopping: handing over %s", phrase.Plural(r.owned, "shard"))
+		r.a.Note("stopping: handing over %s; processes have %s to end (--grace)", phrase.Plural(r.owned, "shard"), r.grace)
 	}
 	r.stops = true
 }

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -42,8 +43,8 @@ the fencing token are always safe. A process that exits by itself, even with 0, 
 After SIGINT, SIGTERM, SIGHUP or SIGQUIT, the command hands all its shards over in the same way. It forwards only
 SIGUSR1 and SIGUSR2. The processes share its output, and have no input and no terminal.
 
-A process gets the cluster and the caller of this command. Like the program of coord elect, it has COORD_ENDPOINTS,
-COORD_SESSION (which all processes share), COORD_SESSION_SECRET_FILE, COORD_OUTER_SESSIONS and COORD_GRANTS, and also:
+A process gets the cluster and the caller of this command, but not its session, which outlives the process. For a
+session of its own, run it under coord lock. Its environment has COORD_ENDPOINTS, and:
 
   COORD_SHARDS          the name of the set
   COORD_SHARD           the number of its shard, from 0
@@ -52,7 +53,7 @@ COORD_SESSION (which all processes share), COORD_SESSION_SECRET_FILE, COORD_OUTE
                         with --fence "term:/shards/$COORD_SHARDS/owners/$COORD_SHARD=$COORD_FENCING_TOKEN" are refused
 
 Exit codes: 0 after SIGTERM, or 130 after SIGINT at a terminal; 126 or 127 if the program can't be run; 125 if the
-command gets no session at its start, may not use the set, or has another --count.`,
+command gets no session at its start, has another --count, or may not use the set, also after a token was revoked.`,
 		Example: `  coord shards run orders --count 64 -- ./consume
   coord shards run orders --count 64 --worker "$(hostname)" --value 10.0.0.1:80 -- ./consume`,
 		RunE:              g.AsksForever(o.run),
@@ -102,7 +103,7 @@ func (o *shardFlags) run(ctx context.Context, a *command.Invocation, args []stri
 
 	w := &shardWorker{
 		shardFlags: o, a: a, name: name, program: program, interrupted: ctx, fail: stop,
-		report:   &shardReport{a: a, name: name, count: o.count},
+		report:   &shardReport{a: a, name: name, count: o.count, grace: o.Grace()},
 		starting: make(chan struct{}, runtime.GOMAXPROCS(0)),
 	}
 	defer w.report.close()
@@ -185,7 +186,6 @@ func (w *shardWorker) serve(ctx context.Context, t *shard.Term) error {
 	token := fmt.Sprint(t.Token().Zxid)
 	err := w.RunProgram(ctx, w.invocationIn(t.Session()), t.Session(), command.Hold{
 		What: fmt.Sprintf("shard %d of %q", t.Shard(), w.name), Ctx: t.Context(), Limit: ctx, Background: true,
-		Locks: []command.ScriptLock{{Name: t.Token().Dir, Token: token, Term: true}},
 		Env: []string{
 			"COORD_SHARDS=" + w.name, fmt.Sprint("COORD_SHARD=", t.Shard()), fmt.Sprint("COORD_SHARD_COUNT=", w.count), "COORD_FENCING_TOKEN=" + token,
 		},
@@ -197,12 +197,14 @@ func (w *shardWorker) serve(ctx context.Context, t *shard.Term) error {
 	planned := w.interrupted.Err() != nil || (ctx.Err() != nil && t.Context().Err() == nil)
 	e, failed := errors.AsType[*command.Error](err)
 	switch {
+	case planned && result != nil && result.Code == child.Signalled+int(syscall.SIGKILL):
+		w.a.Warn("the process of shard %d was killed, because it hadn't ended %s after SIGTERM (--grace)", t.Shard(), w.Grace())
 	case planned:
 	case result != nil && result.Reason != nil:
 		w.report.lost(result.Reason)
 	case ctx.Err() != nil:
 	case result != nil:
-		w.a.Warn("the process of shard %d has exited with %d; it starts again after a pause", t.Shard(), result.Code)
+		w.a.Warn("the process of shard %d has exited with %d; it starts again after 1s to 30s", t.Shard(), result.Code)
 	case failed && !w.hasRun.Load():
 		w.fail(e)
 	case failed: // at a limit of the machine, leaving would only pass the load on to the other workers
