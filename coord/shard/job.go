@@ -47,8 +47,8 @@ func (w *worker) runJob(ctx, wanted context.Context, shard int, pause time.Durat
 	}
 
 	began := time.Now()
-	w.own(wanted, &Term{shard, w.session, term})
-	if ctx.Err() != nil {
+	hangs := w.own(wanted, &Term{shard, w.session, term})
+	if ctx.Err() != nil && !hangs { // work that hangs under a lock would keep the session open
 		return result{shard: shard, term: term}
 	}
 
@@ -80,17 +80,17 @@ func (w *worker) campaign(ctx context.Context, shard int) (*election.Term, error
 var errReturned = errors.New("it has returned before its context ended")
 
 // own calls the worker's function, and returns when that has returned, or has had its time to stop.
-func (w *worker) own(wanted context.Context, t *Term) {
+func (w *worker) own(wanted context.Context, t *Term) (hangs bool) {
 	conn := w.session.Conn()
 	ctx, cancel := hold.Within(wanted, t.Context())
 	defer cancel()
 	uncount, err := background.CountFunction(conn)
 	if err != nil {
-		return // the session is closed
+		return false // the session is closed
 	}
 	defer uncount()
 	if ctx.Err() != nil {
-		return
+		return false
 	}
 
 	returned := make(chan error, 1)
@@ -106,8 +106,10 @@ func (w *worker) own(wanted context.Context, t *Term) {
 		} else if err != nil && !errors.Is(err, ctx.Err()) && t.Context().Err() == nil {
 			recipe.Log(conn).Warn("the function of a shard has failed while it stopped", "shards", w.name, "shard", t.shard, "error", err)
 		}
+		return false
 	case <-overdue.Done():
 		recipe.Log(conn).Warn("the function of a shard hasn't returned in time; the shard gets its next owner",
 			"shards", w.name, "shard", t.shard, "timeout", w.stopTimeout)
+		return true
 	}
 }

@@ -319,3 +319,17 @@ func TestBrokenTermIsInTheHistory(t *testing.T) {
 		}
 	})
 }
+
+// A session stays while a function runs under one of its locks, so its end can't free that shard.
+func TestDrainOfWorkThatHangsUnderALock(t *testing.T) {
+	inFleet(t, 1, 1, func(f *fleet) {
+		f.startAll(2)
+		r := f.runOf(0)
+		f.locked(func() { r.hangsAlone = true })
+		go lock.New(r.term.Session(), "inner").Do(f.Context(), func(context.Context, coord.Token) error { <-f.unhang; return nil })
+		time.Sleep(time.Second)
+
+		f.drain(r.id)
+		f.wantStarts(soon, "the drain", 1)
+	})
+}
