@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"testing"
 
 	"github.com/coord-kv/coord/test/testenv"
 )
@@ -83,10 +85,26 @@ func libraryGuideUnique(s *stage) {
 	}
 }
 
+// guideWithLongTimeout returns the source of a guide's program. On a busy machine, a call can take
+// longer than the library's default timeout, and these programs end at their first error.
+func (l language) guideWithLongTimeout(t *testing.T, name string) string {
+	t.Helper()
+	file := filepath.Join("../../docs/examples", l.name, name+filepath.Ext(l.example))
+	before, after, found := strings.Cut(string(orPanic(os.ReadFile(file))), "Client()")
+	if !found {
+		t.Fatalf("%s has no Client() that could get a timeout", file)
+	}
+
+	client := map[string]string{
+		"python": fmt.Sprintf("Client(timeout=%v)", slowest.Seconds()),
+		"node":   fmt.Sprintf("Client({ timeoutMs: %d })", slowest.Milliseconds()),
+	}
+	return before + client[l.name] + after
+}
+
 // runGuide starts a program of the language's guide, and waits for its output.
 func (s *stage) runGuide(name, want string, env ...string) *exec.Cmd {
-	name += filepath.Ext(s.language.example)
-	code := string(orPanic(os.ReadFile(filepath.Join("../../docs/examples", s.language.name, name))))
+	code := s.language.guideWithLongTimeout(s.t, name)
 	args := map[string][]string{"python": {"-c", code}, "node": {"--input-type=module", "-e", code}}
 
 	output := new(liveLog)

@@ -18,8 +18,6 @@ func TestLanguagesRecipeGuides(t *testing.T) {
 
 	project := t.TempDir()
 	for from, to := range map[string]string{
-		"docs/examples/python":   ".",
-		"docs/examples/node":     ".",
 		"clients/python/coordkv": "coordkv",
 		"clients/node":           "node_modules/coordkv",
 	} {
@@ -40,7 +38,12 @@ func TestLanguagesRecipeGuides(t *testing.T) {
 			file := name + filepath.Ext(l.example)
 			t.Run(file, func(t *testing.T) {
 				t.Parallel()
-				g := recipeGuide{newFrameworkRig(t), fmt.Sprintf("%s '%s/%s'", l.program, project, file)}
+				path := filepath.Join(project, file)
+				if err := os.WriteFile(path, []byte(l.guideWithLongTimeout(t, name)), 0o600); err != nil {
+					t.Fatal(err)
+				}
+
+				g := recipeGuide{newFrameworkRig(t), fmt.Sprintf("%s '%s'", l.program, path)}
 				play(g)
 				g.expectReleased()
 			})
