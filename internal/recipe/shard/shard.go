@@ -231,7 +231,7 @@ func (s *Set) Remove(ctx context.Context) (err error) {
 
 func (s *Set) checkRemovable(state *State) error {
 	if state.Count() == 0 {
-		return s.Missing()
+		return s.missing()
 	}
 
 	inUse := &op.Error{Code: op.NotEmpty, Outcome: op.Decided, Path: s.dir}
@@ -248,8 +248,8 @@ func (s *Set) checkRemovable(state *State) error {
 	return nil
 }
 
-// Missing returns the error for a state whose Count is 0.
-func (s *Set) Missing() error {
+// missing returns the error for a state whose Count is 0.
+func (s *Set) missing() error {
 	return &op.Error{Code: op.NoNode, Outcome: op.Decided, Path: s.dir, Detail: fmt.Sprintf("there is no set of shards %q", s.name)}
 }
 
