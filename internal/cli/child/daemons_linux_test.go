@@ -217,6 +217,9 @@ func TestStoppedSu(t *testing.T) {
 
 	p := run(t, child.Command{Grace: patient}, `su nobody -s /bin/sh -c 'echo $PPID; sleep 1000 & echo $!; wait'; exit 0`)
 	su, work := p.pid(), p.pid()
+
+	// su installs its handler after the fork, so the job can be first. It then sleeps in wait(2).
+	waitFor(t, "su waits for its shell", func() bool { return testenv.ProcessState(su) == "S" })
 	syscall.Kill(su, syscall.SIGTERM)
 
 	if r := p.Wait(); r.Code != 0 {
