@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/base/wakeup"
-	"github.com/coord-kv/coord/internal/protocol/borrowed"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -36,7 +35,9 @@ func (e *engine) recipePolicy(patient bool) roomPolicy {
 	return pollAtOnce
 }
 
-var errNoWatch = &Error{Code: borrowed.NoRoomForWatch, Detail: "the member had no room for the watch, so changes may have been missed"}
+// errNoWatch ends a watch of a recipe that a member has refused. Every watch that may have missed
+// changes ends with history_gone, whatever the cause, because its reader must read the state again.
+var errNoWatch = &Error{Code: op.HistoryGone, Detail: "the member had no room for the watch, so changes may have been missed"}
 
 // awaitRoom returns the error with which a watch ends after a temporary refusal, or nil if it is to
 // be requested again. The caller holds e.mu.

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/fsm/tree"
-	"github.com/coord-kv/coord/internal/protocol/borrowed"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/op"
@@ -104,13 +103,13 @@ func (x *queueIndex) span(queue string) (from, to int) {
 	return x.available.Rank(queue + queuenode.Items + "/"), x.available.Rank(queue + queuenode.Items + "0") // "0" follows "/"
 }
 
-// rankItems serves borrowed.PeekAt.
+// rankItems serves queuenode.PeekAt.
 func (s *state) rankItems(queue string, auth []op.Identity) op.Result {
 	if _, err := s.node(queue+queuenode.Items, auth, op.Read); err != nil {
 		return op.Result{Err: err}
 	}
 	from, to := s.queues.span(queue)
-	peek := borrowed.Peek{Available: int32(to - from), HandsOut: s.stateVersion >= stateversion.Receive}
+	peek := queuenode.Peek{Available: int32(to - from), HandsOut: s.stateVersion >= stateversion.Receive}
 	if from < to {
 		peek.First = op.Base(s.queues.available.At(from))
 	}
@@ -131,7 +130,7 @@ func (m *machine) receive(c *caller, x *op.Receive) op.Result {
 	if available.Err != nil {
 		return available
 	}
-	peek := borrowed.PeekOf(&available)
+	peek := queuenode.PeekOf(&available)
 	if peek.Available == 0 {
 		return fail(op.NoNode, queue+queuenode.Items)
 	}
@@ -144,7 +143,7 @@ func (m *machine) receive(c *caller, x *op.Receive) op.Result {
 	count := &op.Create{Path: queue + queuenode.Attempts + name, Kind: op.TTL, TTL: queuenode.AttemptsKept, Parents: true, Replace: true}
 	attempt := m.nextAttempt(count.Path)
 	if x.NotLast && queuenode.IsLast(attempt, x.Attempts) {
-		return fail(borrowed.LastAttempt, path)
+		return fail(queuenode.LastAttempt, path)
 	}
 	ttl := queuenode.ClaimTTL(attempt, x.Attempts, x.RetryDelay)
 	claim := &op.Create{Path: queue + queuenode.Claims + name, Kind: op.Ephemeral, TTL: ttl, Parents: true}
@@ -157,7 +156,7 @@ func (m *machine) receive(c *caller, x *op.Receive) op.Result {
 		res.Data = nil
 	}
 	res.Path = path
-	borrowed.Receipt{Attempt: attempt, Left: peek.Available - 1}.AddTo(&res)
+	queuenode.Receipt{Attempt: attempt, Left: peek.Available - 1}.AddTo(&res)
 	return res
 }
 

@@ -5,7 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coord-kv/coord/internal/protocol/borrowed"
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -23,7 +24,7 @@ const (
 // Paths aren't validated, except by Check and Rank. An empty path is the root, as in ZooKeeper.
 func (s *state) Read(o op.Op, auth []op.Identity) (res op.Result) {
 	// A peek works only outside the log, where members of other releases needn't agree on it.
-	if queue, ok := borrowed.PeeksAt(o); ok {
+	if queue, ok := queuenode.PeeksAt(o); ok {
 		res = s.rankItems(queue, auth)
 	} else {
 		res = s.read(o, auth)
@@ -116,7 +117,7 @@ func (s *state) getACL(path string, auth []op.Identity) op.Result {
 		list = masked(list)
 	}
 	res := op.Result{ACL: list, Stat: n.stat()}
-	borrowed.SetCovers(&res, s.isRecipe(path) && !n.extra().ownACL)
+	recipenode.SetACLCovers(&res, s.isRecipe(path) && !n.extra().ownACL)
 	return res
 }
 

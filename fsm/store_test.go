@@ -10,13 +10,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coord-kv/coord/internal/protocol/packing"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
 func init() {
-	flag.IntVar(&packing.From, "pack-from", packing.From, "number of nodes from which leaves are packed")
+	flag.IntVar(&PackFrom, "pack-from", PackFrom, "number of nodes from which leaves are packed")
 }
 
 const never = math.MaxInt
@@ -26,9 +25,9 @@ var thresholds = []int{never, 0, 9}
 
 // packFrom sets the threshold of the machines that a test creates or restores from now on.
 func packFrom(t testing.TB, nodes int) {
-	before := packing.From
-	t.Cleanup(func() { packing.From = before })
-	packing.From = nodes
+	before := PackFrom
+	t.Cleanup(func() { PackFrom = before })
+	PackFrom = nodes
 }
 
 // twins are machines with the same history, but different thresholds. The first one packs nothing.

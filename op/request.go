@@ -70,7 +70,7 @@ type Result struct {
 	Stat    *Stat  // of the node created, changed or read
 	Data    []byte
 	Nodes   []Node // children or subtree
-	More    bool   // there are more nodes after the last of Nodes; for GetACL and Rank, see internal/protocol/borrowed
+	More    bool   // there are more nodes after the last of Nodes; GetACL and Rank give it other meanings
 	ACL     []ACL
 	Count   int64 // of deleted nodes or ended sessions
 	Rank    *RankInfo

@@ -23,9 +23,9 @@ import (
 	"github.com/coord-kv/coord/internal/front/metrics"
 	"github.com/coord-kv/coord/internal/front/zk"
 	"github.com/coord-kv/coord/internal/protocol/acltext"
-	"github.com/coord-kv/coord/internal/protocol/borrowed"
 	"github.com/coord-kv/coord/internal/protocol/condition"
 	"github.com/coord-kv/coord/internal/protocol/jute"
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 	"github.com/coord-kv/coord/watch"
@@ -146,7 +146,7 @@ func (r *roundTrip) attributes(dir string) map[string]nodeAttributes {
 		usage, _ := v.Usage(n.Path)
 		delayed, _ := v.AsZooKeeper(n.Path)
 		all[n.Path] = nodeAttributes{
-			string(n.Data), fmt.Sprint(acl.ACL), n.Data == nil, borrowed.Covers(&acl), delayed,
+			string(n.Data), fmt.Sprint(acl.ACL), n.Data == nil, recipenode.ACLCovers(&acl), delayed,
 			n.Stat.Kind, n.Stat.TTL, usage.Quota, v.NextSequence(n.Path),
 		}
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/access"
-	"github.com/coord-kv/coord/internal/protocol/borrowed"
 	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/internal/recipe/barrier"
@@ -223,11 +223,11 @@ type withoutHandOut struct{ *recipetest.Conn }
 
 func (c withoutHandOut) Read(ctx context.Context, o op.Op, ro op.ReadOptions) (*op.Result, error) {
 	res, err := c.Conn.Read(ctx, o, ro)
-	if err != nil || !reflect.DeepEqual(o, borrowed.PeekAt("/queues/a")) {
+	if err != nil || !reflect.DeepEqual(o, queuenode.PeekAt("/queues/a")) {
 		return res, err
 	}
 
-	peek := borrowed.PeekOf(res)
+	peek := queuenode.PeekOf(res)
 	peek.HandsOut = false
 	changed := peek.Result()
 	changed.Zxid = res.Zxid

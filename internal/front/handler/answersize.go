@@ -5,7 +5,6 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/protocol/borrowed"
 	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/op"
 )
@@ -113,9 +112,9 @@ func ItemBytes(b frontend.Backend, auth []op.Identity, dir string) int {
 		return 0
 	}
 
-	res := v.Read(borrowed.PeekAt(dir), auth)
+	res := v.Read(queuenode.PeekAt(dir), auth)
 	if res.Err != nil {
 		return 0 // the recipe reports it
 	}
-	return readBytes(v, auth, &op.Get{Path: op.Join(dir+queuenode.Items, borrowed.PeekOf(&res).First)})
+	return readBytes(v, auth, &op.Get{Path: op.Join(dir+queuenode.Items, queuenode.PeekOf(&res).First)})
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/protocol/borrowed"
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/follow"
 	"github.com/coord-kv/coord/internal/recipe/waitqueue"
@@ -73,11 +73,11 @@ func idles(ctx context.Context, c *Conn, dir string) (bool, error) {
 			return false, nil
 		}
 	}
-	res, err := c.Read(ctx, borrowed.PeekAt(dir), op.ReadOptions{Level: op.Linearizable})
+	res, err := c.Read(ctx, queuenode.PeekAt(dir), op.ReadOptions{Level: op.Linearizable})
 	if err != nil {
 		return true, recipe.Unless(err, op.NoNode)
 	}
-	return borrowed.PeekOf(res).First == "", nil
+	return queuenode.PeekOf(res).First == "", nil
 }
 
 func (l *Idle) wait(ctx context.Context, c *Conn, dir string) (*Turn, error) {

@@ -1,7 +1,7 @@
 package treefile
 
 import (
-	"github.com/coord-kv/coord/internal/protocol/borrowed"
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -19,7 +19,7 @@ func FromState(root string, read func(op.Op) op.Result, settings func(*Node)) So
 		page := make([]Node, len(res.Nodes))
 		for i, n := range res.Nodes {
 			acl := read(&op.GetACL{Path: n.Path}) // fails only for an unreadable node
-			page[i] = Node{Node: n, ACL: acl.ACL, Covers: borrowed.Covers(&acl)}
+			page[i] = Node{Node: n, ACL: acl.ACL, Covers: recipenode.ACLCovers(&acl)}
 			settings(&page[i])
 		}
 		return page, res.More, nil

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/coord-kv/coord/internal/protocol/borrowed"
+	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/internal/recipe/attempt"
 	"github.com/coord-kv/coord/op"
 )
@@ -299,7 +299,7 @@ func (s *Settings) aclOf(ctx context.Context, c *current, dir string) ([]op.ACL,
 		return nil, nil // the application was deleted; the transaction will detect that
 	case err != nil:
 		return nil, err
-	case slices.Equal(res.ACL, op.OpenACL), borrowed.Covers(res):
+	case slices.Equal(res.ACL, op.OpenACL), recipenode.ACLCovers(res):
 		return nil, nil
 	}
 	masked := func(a op.ACL) bool { return a.Scheme == "digest" && strings.HasSuffix(a.ID, ":x") }

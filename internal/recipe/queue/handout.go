@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/coord-kv/coord/internal/protocol/borrowed"
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -34,7 +34,7 @@ func (r *receipt) handOut(ctx context.Context) (outcome, error) {
 		return r.notHandedOut(err)
 	}
 	item := &res.Results[1]
-	counts := borrowed.ReceiptOf(item)
+	counts := queuenode.ReceiptOf(item)
 	d := &Delivery{ID: op.Base(item.Path), Claim: res.Zxid, Attempts: counts.Attempt, most: l.Attempts, left: int(counts.Left)}
 	r.backlog.Store(d.left > 0)
 	if len(item.Data) < int(item.Stat.DataLength) {
@@ -62,7 +62,7 @@ func (r *receipt) notHandedOut(err error) (outcome, error) {
 	r.backlog.Store(false)
 	switch e, ok := errors.AsType[*op.Error](err); {
 	case !ok:
-	case e.Code == borrowed.LastAttempt:
+	case e.Code == queuenode.LastAttempt:
 		r.at = e.Zxid
 		return refused, nil
 	case e.Code == op.NoNode && e.Path == r.items():

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/coord-kv/coord/internal/protocol/borrowed"
+	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/follow"
 	"github.com/coord-kv/coord/internal/recipe/waitqueue"
@@ -192,7 +192,7 @@ func (r *receipt) take(ctx context.Context) (outcome, error) {
 	if r.backlog.Load() {
 		return r.handOut(ctx)
 	}
-	res, err := r.conn.Read(ctx, borrowed.PeekAt(r.dir), o)
+	res, err := r.conn.Read(ctx, queuenode.PeekAt(r.dir), o)
 	if e, ok := errors.AsType[*op.Error](err); ok && e.Code == op.NoNode {
 		r.at = e.Zxid
 		return empty, nil
@@ -201,7 +201,7 @@ func (r *receipt) take(ctx context.Context) (outcome, error) {
 		return 0, err
 	}
 	r.at = res.Zxid
-	if borrowed.PeekOf(res).First == "" {
+	if queuenode.PeekOf(res).First == "" {
 		return empty, nil
 	}
 	return r.handOut(ctx)

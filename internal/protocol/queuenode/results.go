@@ -1,21 +1,9 @@
-// Package borrowed names the second meanings that some requests, fields and error codes have.
-// Clients and members of release 0.11 rely on them too. Code that writes or reads such a meaning
-// does it through this file, and elsewhere a field means what package op says.
-//
-// Add nothing here. A new feature gets a verb of its own; see package support.
-package borrowed
+package queuenode
 
-import (
-	"github.com/coord-kv/coord/internal/protocol/queuenode"
-	"github.com/coord-kv/coord/op"
-)
+import "github.com/coord-kv/coord/op"
 
-// Covers reports whether the ACL in the result of a GetACL also applies to the nodes below. It does if the node is that of a recipe,
-// and no ZooKeeper client has set the ACL. It borrows Result.More.
-func Covers(acl *op.Result) bool { return acl.More }
-
-// SetCovers sets what Covers returns.
-func SetCovers(acl *op.Result, covers bool) { acl.More = covers }
+// This file gives second meanings to a request, some fields and an error code. Clients and members
+// of release 0.11 rely on them too. Add none: a new feature gets a verb of its own.
 
 // Peek describes the items of a queue that are neither claimed nor delayed. It borrows op.Rank, outside of transactions, with its
 // result's Rank and More.
@@ -26,7 +14,7 @@ type Peek struct {
 }
 
 // PeekAt returns the read for the queue at this path.
-func PeekAt(queue string) op.Op { return &op.Rank{Path: queue + queuenode.Items} }
+func PeekAt(queue string) op.Op { return &op.Rank{Path: queue + Items} }
 
 // PeeksAt reports whether o is a read that PeekAt returns, and for which queue.
 func PeeksAt(o op.Op) (queue string, ok bool) {
@@ -34,8 +22,8 @@ func PeeksAt(o op.Op) (queue string, ok bool) {
 	if !ok {
 		return "", false
 	}
-	queue, dir, name := queuenode.Split(x.Path)
-	return queue, dir == queuenode.Items && name == ""
+	queue, dir, name := Split(x.Path)
+	return queue, dir == Items && name == ""
 }
 
 // Result returns the response to PeekAt.
@@ -60,10 +48,3 @@ func ReceiptOf(res *op.Result) Receipt { return Receipt{res.Count, res.Rank.Len}
 
 // LastAttempt is the error of an op.Receive with NotLast whose item has only its last attempt left.
 const LastAttempt = op.PreconditionFailed
-
-// NoRoomForWatch ends a watch of the Go client's recipes that a member has refused.
-//
-// A watch ends with history_gone whenever it may have missed changes: for this reason, because its position has left the history,
-// or because the caller's rights have changed (rightsChanged in package watch). Every reader then reads the state again, so none
-// needs to tell them apart.
-const NoRoomForWatch = op.HistoryGone
