@@ -31,7 +31,7 @@ func (c *call) export(in *spec.Export) error {
 	size, _ := v.Usage(in.Path)
 	now := op.Time(c.s.now().UnixMilli())
 	if in.At == "" && in.Deleted == "" {
-		src := handler.SubtreeSource(v, in.Path, c.who.Auth)
+		src := treefile.FromView(v, in.Path, c.who.Auth)
 		if in.ForRestore {
 			src = treefile.ForRestore(in.Path, src, now, func(*treefile.Node) bool { return true })
 		}

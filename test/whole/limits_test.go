@@ -21,7 +21,7 @@ import (
 
 // The scenarios in this file have a healthy cluster, and a client at a limit.
 
-func limits() []scenario {
+func limitScenarios() []scenario {
 	with := func(options ...string) func(*world) { return func(w *world) { w.options = options } }
 	return []scenario{
 		{"limit/watches", with("--max-subscriptions=3"), (*world).lockAtWatchLimit},

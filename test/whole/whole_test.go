@@ -27,7 +27,7 @@ var (
 )
 
 func scenarios() []scenario {
-	return slices.Concat([]scenario{storm()}, promises(), failedDisks(), rarities(), limits())
+	return slices.Concat([]scenario{storm()}, promises(), failedDisks(), rarities(), limitScenarios())
 }
 
 // stormsPerRound is how many storms a long run plays for each seed of the other scenarios, whose runs differ less.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -89,15 +88,6 @@ func unlessFew(v *fsm.View, bound int, firstPage op.Op) int {
 		return len(res.Nodes)
 	}
 	return bound
-}
-
-// SubtreeSource reads the subtree at path from v, with the identities of a caller.
-func SubtreeSource(v *fsm.View, path string, auth []op.Identity) treefile.Source {
-	return treefile.FromState(path, func(o op.Op) op.Result { return v.ReadForCopy(o, auth) }, func(n *treefile.Node) {
-		u, _ := v.Usage(n.Path)
-		n.Quota, n.NextSequence = u.Quota, v.NextSequence(n.Path)
-		n.ZooKeeperKind, n.ZooKeeperACL = v.AsZooKeeper(n.Path)
-	})
 }
 
 // HexID formats the ID of a cluster or member; "" for 0.

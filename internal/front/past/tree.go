@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/internal/protocol/history"
 	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/op"
@@ -192,7 +191,7 @@ func (t *Tree) nodes(ctx context.Context, after string) iter.Seq2[treefile.Node,
 			}
 			return changed, err == nil
 		}
-		current := handler.SubtreeSource(v, t.root, t.r.Auth)
+		current := treefile.FromView(v, t.root, t.r.Auth)
 		for more := t.deletion == nil; more; {
 			page, rest, err := current(after)
 			if err != nil && !errors.Is(err, &op.Error{Code: op.NoNode}) {

@@ -113,7 +113,7 @@ func compare(x handler.Request, in *Upload) (*treefile.Plan, error) {
 		if nodes, paths := file.Size(in.Path); nodes > maxUploadNodes || paths > maxUploadPaths {
 			return nil, op.Errorf(op.TooLarge, "the console uploads up to 100,000 nodes with up to 32 MiB of paths; use coord import")
 		}
-		plan, err = file.Plan(in.Path, handler.SubtreeSource(v, in.Path, x.Auth()), v.Limits(), in.mode())
+		plan, err = file.Plan(in.Path, treefile.FromView(v, in.Path, x.Auth()), v.Limits(), in.mode())
 	}
 	if err == nil {
 		plan.ComparePrefixes(handler.PrefixQuotasIn(v, in.Path, x.Auth()))
