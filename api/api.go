@@ -1,5 +1,5 @@
 // Package api is the HTTP front end of a member: nodes, transactions, sessions, watches, recipes, the state of the cluster, health
-// and metrics. It also accepts WebSocket connections, which internal/front/ws serves. It works on views and streams of a [Backend],
+// and metrics. It also accepts WebSocket connections, which api/ws serves. It works on views and streams of a [Backend],
 // and knows neither Raft nor disks.
 //
 // [New] makes a [Server]. [Server.Serve] serves it, or another http.Server does with [Server.Handler]. Each request is checked
@@ -47,11 +47,11 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/coord-kv/coord/internal/front/access"
-	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/front/metrics"
-	"github.com/coord-kv/coord/internal/protocol/budget"
-	"github.com/coord-kv/coord/internal/protocol/platform"
+	"github.com/coord-kv/coord/internal/frontend"
+	"github.com/coord-kv/coord/internal/frontend/access"
+	"github.com/coord-kv/coord/internal/frontend/metrics"
+	"github.com/coord-kv/coord/internal/health/platform"
+	"github.com/coord-kv/coord/internal/limits/budget"
 )
 
 // Backend is the member.

@@ -10,9 +10,9 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/base/wakeup"
-	"github.com/coord-kv/coord/internal/front/audit"
-	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/frontend"
+	"github.com/coord-kv/coord/internal/frontend/audit"
+	"github.com/coord-kv/coord/internal/health/condition"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/base/memnet"
-	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/frontend"
 )
 
 // closeIdleWhenFull returns how many connections a full member closes.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/api/bind"
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/front/rest/bind"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/gorilla/websocket"
 
-	"github.com/coord-kv/coord/internal/front/console/view"
+	"github.com/coord-kv/coord/api/console/view"
 	"github.com/coord-kv/coord/op"
 )
 

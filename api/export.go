@@ -5,13 +5,13 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/coord-kv/coord/api/handler"
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/front/handler"
-	"github.com/coord-kv/coord/internal/front/past"
-	"github.com/coord-kv/coord/internal/protocol/history"
-	"github.com/coord-kv/coord/internal/protocol/treefile"
+	"github.com/coord-kv/coord/internal/frontend"
+	"github.com/coord-kv/coord/internal/history"
+	"github.com/coord-kv/coord/internal/history/versions"
+	"github.com/coord-kv/coord/internal/treefile"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -41,7 +41,7 @@ func (c *call) export(in *spec.Export) error {
 		}
 		return c.sendFile(in, size, src)
 	}
-	return c.withPast(v, func(r *past.Reader) error {
+	return c.withPast(v, func(r *versions.Reader) error {
 		tree, err := c.oldTree(r, in.Path, in.Deleted, in.At)
 		if err != nil {
 			return err
@@ -55,7 +55,7 @@ func (c *call) export(in *spec.Export) error {
 }
 
 // oldTree returns the nodes of a deletion, or else the subtree at a moment.
-func (c *call) oldTree(r *past.Reader, path, deleted, at string) (*past.Tree, error) {
+func (c *call) oldTree(r *versions.Reader, path, deleted, at string) (*versions.Tree, error) {
 	if first, last, ok := history.ParseRange(deleted); ok {
 		return r.Deleted(c.r.Context(), path, first, last)
 	}

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/internal/base/memnet"
-	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/test/testenv"
 )
 

@@ -5,10 +5,10 @@ import (
 	"io"
 
 	"github.com/coord-kv/coord/internal/base/memory"
-	"github.com/coord-kv/coord/internal/front/access"
-	"github.com/coord-kv/coord/internal/front/audit"
-	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/protocol/budget"
+	"github.com/coord-kv/coord/internal/frontend"
+	"github.com/coord-kv/coord/internal/frontend/access"
+	"github.com/coord-kv/coord/internal/frontend/audit"
+	"github.com/coord-kv/coord/internal/limits/budget"
 )
 
 // NewGuard returns what all front ends of a member share: the pools that limit clients, the check of credentials, and

@@ -23,7 +23,7 @@ import (
 	"github.com/getkin/kin-openapi/openapi3filter"
 	"github.com/getkin/kin-openapi/routers"
 
-	"github.com/coord-kv/coord/internal/front/rest/router"
+	"github.com/coord-kv/coord/api/router"
 )
 
 // fixture is a server on the loopback interface, with the member behind it.

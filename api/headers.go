@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/api/bind"
 	"github.com/coord-kv/coord/internal/base/suggest"
-	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/front/rest/bind"
-	"github.com/coord-kv/coord/internal/protocol/encode"
+	"github.com/coord-kv/coord/internal/frontend"
+	"github.com/coord-kv/coord/internal/protocol/opjson"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -224,7 +224,7 @@ func (c *call) setFreshness(info op.ReadInfo) {
 	c.weak = info.Level != op.Linearizable
 	c.setHeader("Coord-Consistency", info.Level.String())
 	if info.Staleness >= 0 {
-		c.setHeader("Coord-Staleness", encode.Seconds(info.Staleness))
+		c.setHeader("Coord-Staleness", opjson.Seconds(info.Staleness))
 	}
 	c.setZxid(info.Zxid)
 }

@@ -8,21 +8,21 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/coord-kv/coord/api/handler"
+	"github.com/coord-kv/coord/api/problem"
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/front/handler"
-	"github.com/coord-kv/coord/internal/front/past"
-	"github.com/coord-kv/coord/internal/front/rest/problem"
-	"github.com/coord-kv/coord/internal/protocol/history"
+	"github.com/coord-kv/coord/internal/frontend"
+	"github.com/coord-kv/coord/internal/history"
+	"github.com/coord-kv/coord/internal/history/versions"
 	"github.com/coord-kv/coord/op"
 )
 
 // withPast calls use with a reader of the history up to v, and frees its memory afterwards.
-func (c *call) withPast(v *fsm.View, use func(*past.Reader) error) error {
+func (c *call) withPast(v *fsm.View, use func(*versions.Reader) error) error {
 	var held int64
 	defer func() { c.giveAnswer(held) }()
-	r := &past.Reader{View: v, Auth: c.who.Auth, Client: c.who.Client, Charge: func(bytes int) error {
+	r := &versions.Reader{View: v, Auth: c.who.Auth, Client: c.who.Client, Charge: func(bytes int) error {
 		taken, err := c.takeAnswer(bytes)
 		held += taken
 		return err
@@ -37,19 +37,19 @@ func (c *call) withPast(v *fsm.View, use func(*past.Reader) error) error {
 }
 
 // readPast is withPast for a state that is as fresh as the caller asks.
-func (c *call) readPast(use func(context.Context, *past.Reader) error) error {
+func (c *call) readPast(use func(context.Context, *versions.Reader) error) error {
 	v, err := c.view()
 	if err != nil {
 		return err
 	}
-	return c.withPast(v, func(r *past.Reader) error {
+	return c.withPast(v, func(r *versions.Reader) error {
 		r.Reserve = c.reserve
 		return use(c.r.Context(), r)
 	})
 }
 
 // treeAt returns a node or subtree as it was at a valid zxid or time. The response has that zxid.
-func (c *call) treeAt(r *past.Reader, path string, recursive bool, at string) (*past.Tree, error) {
+func (c *call) treeAt(r *versions.Reader, path string, recursive bool, at string) (*versions.Tree, error) {
 	z, t, _ := spec.ParseMoment(at)
 	if now := c.s.now(); t.Std().After(now.Add(time.Minute)) {
 		return nil, op.Errorf(op.BadRequest, "%s is in the future: this member's clock shows %s", t.Append(nil), now.UTC().Format(time.RFC3339))
@@ -62,7 +62,7 @@ func (c *call) treeAt(r *past.Reader, path string, recursive bool, at string) (*
 }
 
 func (c *call) readNodeAt(in *spec.NodeAt) error {
-	return c.readPast(func(ctx context.Context, r *past.Reader) error {
+	return c.readPast(func(ctx context.Context, r *versions.Reader) error {
 		tree, err := c.treeAt(r, in.Path, false, in.At)
 		if err != nil {
 			return err
@@ -93,7 +93,7 @@ func oldValue(n *op.Node) spec.OldValue {
 const cursorFormat = "%d.%d"
 
 func (c *call) readHistory(in *spec.HistoryPage) error {
-	l := past.Listing{Path: in.Path, Recursive: in.Recursive, Deleted: in.Deleted, Limit: in.Limit}
+	l := versions.Listing{Path: in.Path, Recursive: in.Recursive, Deleted: in.Deleted, Limit: in.Limit}
 	if in.Since != "" {
 		l.Since.Zxid, l.Since.Time, _ = spec.ParseMoment(in.Since)
 	}
@@ -101,14 +101,14 @@ func (c *call) readHistory(in *spec.HistoryPage) error {
 	if in.After != "" && (err != nil || l.After.Skip < 0 || l.After.Skip > op.MaxChangedNodes) {
 		c.q.Faults.Add("after", "must be the next of the previous page")
 	}
-	return c.readPast(func(ctx context.Context, r *past.Reader) error {
+	return c.readPast(func(ctx context.Context, r *versions.Reader) error {
 		page, err := r.List(ctx, l)
 		if err != nil {
 			return err
 		}
 		h := page.Horizon
 		out := spec.History{Path: in.Path, Changes: []spec.NodeChange{}, Oldest: spec.Horizon{Zxid: h.Zxid, Time: h.Time, Reason: h.Why}}
-		if page.Next != (past.Cursor{}) {
+		if page.Next != (versions.Cursor{}) {
 			out.Next = fmt.Sprintf(cursorFormat, page.Next.Zxid, page.Next.Skip)
 		}
 		for _, x := range page.Changes {
@@ -128,7 +128,7 @@ func (c *call) readHistory(in *spec.HistoryPage) error {
 	})
 }
 
-func deletedSubtree(d *past.Deletion) spec.DeletedSubtree {
+func deletedSubtree(d *versions.Deletion) spec.DeletedSubtree {
 	out := spec.DeletedSubtree{
 		Path: d.Path, Nodes: d.Nodes, Before: d.Before, Zxid: d.Last, Requests: d.Requests, Time: d.Time, Caller: d.Caller, Session: d.Session,
 	}

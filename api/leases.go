@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coord-kv/coord/api/handler"
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/front/handler"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -8,11 +8,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coord-kv/coord/api/handler"
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/memory"
-	"github.com/coord-kv/coord/internal/front/access"
-	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/frontend"
+	"github.com/coord-kv/coord/internal/frontend/access"
 	"github.com/coord-kv/coord/op"
 )
 

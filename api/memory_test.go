@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 
 	"github.com/coord-kv/coord/internal/base/memnet"
-	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/protocol/budget"
+	"github.com/coord-kv/coord/internal/frontend"
+	"github.com/coord-kv/coord/internal/limits/budget"
 	"github.com/coord-kv/coord/test/testenv"
 )
 

@@ -5,14 +5,14 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/coord-kv/coord/api/bind"
+	"github.com/coord-kv/coord/api/handler"
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/front/handler"
-	"github.com/coord-kv/coord/internal/front/rest/bind"
+	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/internal/protocol/acltext"
-	"github.com/coord-kv/coord/internal/protocol/encode"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/internal/protocol/opjson"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -111,8 +111,8 @@ const statBytes = 448
 
 func (c *call) appendRead(o op.Op, res *op.Result) []byte {
 	b := make([]byte, 0, statBytes+len(c.arg)+len(res.Data))
-	b = encode.AppendString(append(b, `{"path":`...), c.arg)
-	return append(encode.AppendMembers(b, o, res), '}', '\n')
+	b = opjson.AppendString(append(b, `{"path":`...), c.arg)
+	return append(opjson.AppendMembers(b, o, res), '}', '\n')
 }
 
 // putNode creates a node or sets its data. With If-None-Match: * it only creates; with If-Match or ?version it only sets.
@@ -179,8 +179,8 @@ func (c *call) newCreate(path string, in *spec.Creation) *op.Create {
 
 // appendWritten appends the response to a write of one node.
 func appendWritten(b []byte, path string, s *op.Stat) []byte {
-	b = encode.AppendString(append(b, `{"path":`...), path)
-	b = encode.AppendStat(append(b, `,"stat":`...), s)
+	b = opjson.AppendString(append(b, `{"path":`...), path)
+	b = opjson.AppendStat(append(b, `,"stat":`...), s)
 	return append(b, "}\n"...)
 }
 

@@ -8,13 +8,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coord-kv/coord/api/bind"
+	"github.com/coord-kv/coord/api/handler"
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/front/handler"
-	"github.com/coord-kv/coord/internal/front/rest/bind"
-	"github.com/coord-kv/coord/internal/protocol/encode"
+	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/internal/protocol/opjson"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -53,7 +53,7 @@ func (w *watching) servePoll() error {
 
 	w.setPosition()
 	w.c.allowWrite()
-	next := append(encode.AppendZxid([]byte{','}, "next", w.pos), '}', '\n')
+	next := append(opjson.AppendZxid([]byte{','}, "next", w.pos), '}', '\n')
 	if err := w.c.respondShared(jsonType, w.encoded(events, latest, "poll", appendAll), frontend.WholeState, next); err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (w *watching) servePoll() error {
 func (w *watching) appendPoll(b []byte, events, latest []frame.Event) []byte {
 	b = append(b, '{')
 	if w.page != nil {
-		b = append(encode.AppendNodes(append(b, `"nodes":`...), w.page.Nodes), ',')
+		b = append(opjson.AppendNodes(append(b, `"nodes":`...), w.page.Nodes), ',')
 	}
 	b = w.appendEvents(append(b, `"events":`...), events)
 	if latest != nil {

@@ -6,11 +6,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/coord-kv/coord/api/handler"
+	"github.com/coord-kv/coord/api/problem"
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/front/handler"
-	"github.com/coord-kv/coord/internal/front/rest/problem"
-	"github.com/coord-kv/coord/internal/protocol/encode"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/internal/protocol/opjson"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -84,7 +84,7 @@ func (c *call) writeProblem(err error) op.Code {
 	if c.streams { // the headers have been sent, but p has the status and the time of the retry too
 		c.sendEvent("failed", failedForm{p})
 	} else {
-		c.respond(p.Status, "application/problem+json", encode.Marshal(p))
+		c.respond(p.Status, "application/problem+json", opjson.Marshal(p))
 	}
 	code, _ := op.CodeOf(p.Code)
 	return code

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coord-kv/coord/internal/front/rest/problem"
+	"github.com/coord-kv/coord/api/problem"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/api/problem"
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/front/rest/problem"
+	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/frontend"
 )
 
 // TestProfiles: only local callers and the super user can take profiles.

@@ -4,10 +4,10 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/coord-kv/coord/api/problem"
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/base/wakeup"
-	"github.com/coord-kv/coord/internal/front/access"
-	"github.com/coord-kv/coord/internal/front/rest/problem"
+	"github.com/coord-kv/coord/internal/frontend/access"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -1,9 +1,9 @@
 package api
 
 import (
+	"github.com/coord-kv/coord/api/bind"
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/front/rest/bind"
-	"github.com/coord-kv/coord/internal/front/ws"
+	"github.com/coord-kv/coord/api/ws"
 )
 
 // route is a route of package spec with the function that serves its requests.

@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/coord-kv/coord/internal/base/memnet"
-	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/scenariofile"
 )

@@ -13,17 +13,17 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coord-kv/coord/api/fastpath"
+	"github.com/coord-kv/coord/api/handler"
+	"github.com/coord-kv/coord/api/router"
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/front/access"
-	"github.com/coord-kv/coord/internal/front/audit"
-	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/front/handler"
-	"github.com/coord-kv/coord/internal/front/metrics"
-	"github.com/coord-kv/coord/internal/front/rest/fastpath"
-	"github.com/coord-kv/coord/internal/front/rest/router"
-	"github.com/coord-kv/coord/internal/front/vitals"
-	"github.com/coord-kv/coord/internal/front/ws"
-	"github.com/coord-kv/coord/internal/protocol/platform"
+	"github.com/coord-kv/coord/api/ws"
+	"github.com/coord-kv/coord/internal/frontend"
+	"github.com/coord-kv/coord/internal/frontend/access"
+	"github.com/coord-kv/coord/internal/frontend/audit"
+	"github.com/coord-kv/coord/internal/frontend/metrics"
+	"github.com/coord-kv/coord/internal/frontend/vitals"
+	"github.com/coord-kv/coord/internal/health/platform"
 )
 
 // Server is the HTTP and WebSocket front end of one member. It is safe for concurrent use.

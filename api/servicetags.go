@@ -5,10 +5,10 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/coord-kv/coord/api/handler"
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/front/handler"
+	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/internal/recipe/discovery"
 	"github.com/coord-kv/coord/op"
 )

@@ -3,9 +3,9 @@ package api
 import (
 	"time"
 
+	"github.com/coord-kv/coord/api/bind"
+	"github.com/coord-kv/coord/api/handler"
 	"github.com/coord-kv/coord/internal/base/units"
-	"github.com/coord-kv/coord/internal/front/handler"
-	"github.com/coord-kv/coord/internal/front/rest/bind"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/internal/schema/stateversion"
 )
 
 // wantAfter sends a request, and checks that its response contains a text.

@@ -9,7 +9,7 @@ import (
 	"weak"
 
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -9,13 +9,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coord-kv/coord/api/bind"
+	"github.com/coord-kv/coord/api/handler"
+	"github.com/coord-kv/coord/api/problem"
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/front/handler"
-	"github.com/coord-kv/coord/internal/front/rest/bind"
-	"github.com/coord-kv/coord/internal/front/rest/problem"
-	"github.com/coord-kv/coord/internal/protocol/encode"
+	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/internal/protocol/opjson"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -190,9 +190,9 @@ func (w *watching) encodePage(after string) (b []byte, next string, err error) {
 			return
 		}
 
-		b = encode.AppendZxid([]byte("event: initial\ndata: {"), "zxid", w.pos)
-		b = encode.AppendNodes(append(b, `,"nodes":`...), page.Nodes)
-		b = append(encode.AppendBool(append(b, ','), "more", page.More), "}\n"...)
+		b = opjson.AppendZxid([]byte("event: initial\ndata: {"), "zxid", w.pos)
+		b = opjson.AppendNodes(append(b, `,"nodes":`...), page.Nodes)
+		b = append(opjson.AppendBool(append(b, ','), "more", page.More), "}\n"...)
 		if page.More {
 			next = page.Nodes[len(page.Nodes)-1].Path
 		}
@@ -250,21 +250,21 @@ func transaction(events []frame.Event) int {
 }
 
 func (w *watching) appendChange(b []byte, events []frame.Event) []byte {
-	b = encode.AppendZxid(append(b, "event: change\ndata: {"...), "zxid", events[0].Zxid)
+	b = opjson.AppendZxid(append(b, "event: change\ndata: {"...), "zxid", events[0].Zxid)
 	b = w.appendEvents(append(b, `,"events":`...), events)
 	return appendID(append(b, "}\n"...), events[0].Zxid)
 }
 
 // appendBookmark appends a message that confirms that all events up to the position have been sent.
 func (w *watching) appendBookmark(b []byte) []byte {
-	b = encode.AppendZxid(append(b, "event: bookmark\ndata: {"...), "zxid", w.pos)
+	b = opjson.AppendZxid(append(b, "event: bookmark\ndata: {"...), "zxid", w.pos)
 	return appendID(append(b, "}\n"...), w.pos)
 }
 
 // appendReset appends a message after which the client must start again. The empty id makes an EventSource forget its position.
 // It then starts again from its URL, and not from the position that caused the reset.
 func (w *watching) appendReset(b []byte, err error) []byte {
-	b = append(append(b, "event: reset\nid\ndata: "...), encode.Marshal(w.c.plainProblem(err))...)
+	b = append(append(b, "event: reset\nid\ndata: "...), opjson.Marshal(w.c.plainProblem(err))...)
 	return append(b, '\n')
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/gorilla/websocket"
 
-	"github.com/coord-kv/coord/internal/protocol/rulekey"
+	"github.com/coord-kv/coord/internal/schema/rulekey"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/scenariofile"
 	"github.com/coord-kv/coord/test/testenv"

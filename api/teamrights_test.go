@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coord-kv/coord/internal/front/console"
+	"github.com/coord-kv/coord/api/console"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -4,13 +4,13 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/coord-kv/coord/api/handler"
+	"github.com/coord-kv/coord/api/problem"
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/front/access"
-	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/front/handler"
-	"github.com/coord-kv/coord/internal/front/rest/problem"
-	"github.com/coord-kv/coord/internal/protocol/encode"
+	"github.com/coord-kv/coord/internal/frontend"
+	"github.com/coord-kv/coord/internal/frontend/access"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
+	"github.com/coord-kv/coord/internal/protocol/opjson"
 )
 
 // runTxn executes "ops" if all "checks" succeed, otherwise "else". If one operation fails, none has an effect.
@@ -47,9 +47,9 @@ func (c *call) runTxn(in *spec.Txn) error {
 	if res.Else {
 		ops, branch = t.Else, "else"
 	}
-	b := encode.AppendZxid(append(make([]byte, 0, statBytes+size), '{'), "zxid", res.Zxid)
-	b = encode.AppendString(append(b, `,"branch":`...), branch)
-	b = encode.AppendResults(append(b, `,"results":`...), ops, res.Results)
+	b := opjson.AppendZxid(append(make([]byte, 0, statBytes+size), '{'), "zxid", res.Zxid)
+	b = opjson.AppendString(append(b, `,"branch":`...), branch)
+	b = opjson.AppendResults(append(b, `,"results":`...), ops, res.Results)
 	c.respondBytes(http.StatusOK, append(b, '}', '\n'))
 	return nil
 }

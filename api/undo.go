@@ -10,14 +10,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/coord-kv/coord/api/problem"
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/wakeup"
-	"github.com/coord-kv/coord/internal/front/access"
-	"github.com/coord-kv/coord/internal/front/audit"
-	"github.com/coord-kv/coord/internal/front/past"
-	"github.com/coord-kv/coord/internal/front/rest/problem"
-	"github.com/coord-kv/coord/internal/front/undo"
+	"github.com/coord-kv/coord/internal/frontend/access"
+	"github.com/coord-kv/coord/internal/frontend/audit"
+	"github.com/coord-kv/coord/internal/history/undo"
+	"github.com/coord-kv/coord/internal/history/versions"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -34,7 +34,7 @@ func (c *call) withUndo(in *spec.Undo, use func(*undo.Undo, *spec.UndoStart) err
 	if err != nil {
 		return err
 	}
-	return c.withPast(v, func(r *past.Reader) error {
+	return c.withPast(v, func(r *versions.Reader) error {
 		tree, err := c.oldTree(r, in.Path, in.Deleted, in.To)
 		if err != nil {
 			return err

@@ -3,9 +3,9 @@ package api
 import (
 	"strings"
 
+	"github.com/coord-kv/coord/api/problem"
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/front/audit"
-	"github.com/coord-kv/coord/internal/front/rest/problem"
+	"github.com/coord-kv/coord/internal/frontend/audit"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -3,9 +3,9 @@ package api
 import (
 	"slices"
 
+	"github.com/coord-kv/coord/api/bind"
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/front/rest/bind"
+	"github.com/coord-kv/coord/internal/frontend"
 )
 
 // Vital requests get through at the limits on connections, requests and bodies: probes, keep-alives, releases, and the operator's

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/front/vitals"
+	"github.com/coord-kv/coord/internal/frontend/vitals"
 )
 
 func (c *call) showVitals(*spec.None) error {

@@ -4,15 +4,15 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/coord-kv/coord/api/bind"
+	"github.com/coord-kv/coord/api/handler"
+	"github.com/coord-kv/coord/api/problem"
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/front/handler"
-	"github.com/coord-kv/coord/internal/front/rest/bind"
-	"github.com/coord-kv/coord/internal/front/rest/problem"
-	"github.com/coord-kv/coord/internal/protocol/encode"
+	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
 	"github.com/coord-kv/coord/internal/protocol/frame"
+	"github.com/coord-kv/coord/internal/protocol/opjson"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -196,7 +196,7 @@ func (w *watching) encoded(events, latest []frame.Event, form string, appendAll 
 	content := []byte(form)
 	for _, list := range [][]frame.Event{events, latest} {
 		for i := range list { // an event identifies its data
-			content = encode.AppendEvent(content, &list[i].Event, nil, list[i].HasData)
+			content = opjson.AppendEvent(content, &list[i].Event, nil, list[i].HasData)
 		}
 		content = append(content, ';')
 	}
@@ -210,7 +210,7 @@ func (w *watching) appendEvents(b []byte, events []frame.Event) []byte {
 			b = append(b, ',')
 		}
 		e := &events[i]
-		b = encode.AppendEvent(b, &e.Event, e.Data, e.HasData)
+		b = opjson.AppendEvent(b, &e.Event, e.Data, e.HasData)
 	}
 	return append(b, ']')
 }

@@ -9,12 +9,12 @@ import (
 
 	"github.com/gorilla/websocket"
 
+	"github.com/coord-kv/coord/api/problem"
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/front/access"
-	"github.com/coord-kv/coord/internal/front/rest/problem"
-	"github.com/coord-kv/coord/internal/front/ws"
+	"github.com/coord-kv/coord/api/ws"
+	"github.com/coord-kv/coord/internal/base/manual"
+	"github.com/coord-kv/coord/internal/frontend/access"
 	"github.com/coord-kv/coord/internal/protocol/frame"
-	"github.com/coord-kv/coord/internal/protocol/manual"
 	"github.com/coord-kv/coord/internal/protocol/support"
 	"github.com/coord-kv/coord/op"
 )

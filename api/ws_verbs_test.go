@@ -8,8 +8,8 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/coord-kv/coord/internal/protocol/frame"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
 	"github.com/coord-kv/coord/internal/protocol/support"
+	"github.com/coord-kv/coord/internal/schema/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 

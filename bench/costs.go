@@ -17,7 +17,7 @@ var parts = []struct {
 	{"GC", regexp.MustCompile(`^runtime\.(gcBgMark|gcAssist|bgsweep|bgscav|wbBuf)`)},
 	{"allocation", regexp.MustCompile(`^runtime\.mallocgc`)},
 	{"checkpoint", regexp.MustCompile(`\.(writeCheckpoint|loadState|hashNodes)`)},
-	{"log", regexp.MustCompile(`internal/cluster/(storage|vfs)\.`)},
+	{"log", regexp.MustCompile(`internal/(cluster/storage|base/vfs)\.`)},
 	{"sockets", regexp.MustCompile(`^syscall\.(Read|Write|Epoll\w+)$|^runtime\.netpoll$`)},
 	{"scheduler", regexp.MustCompile(`^runtime\.(mcall|schedule|newstack|wakep|newproc|sysmon|futex|morestack)`)},
 	{"state machine", regexp.MustCompile(`coord/fsm`)},

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/limits"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -154,7 +154,7 @@ func (p *pipeline) waitBehindRefused(c *call) {
 	}
 }
 
-func (c *call) isLarge() bool { return costOf(c.o).request > room.LargeWrite }
+func (c *call) isLarge() bool { return costOf(c.o).request > limits.LargeWrite }
 
 // advanceRests queues what has rested enough, and calls until with the ends of the other pauses.
 func (p *pipeline) advanceRests(now time.Time, float func() float64, until func(time.Time)) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/limits"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -143,7 +143,7 @@ func TestRefusedCallEndsWithEngine(t *testing.T) {
 // TestByteRateKeepsTurns: a new large write doesn't take the turn of a refused one.
 func TestByteRateKeepsTurns(t *testing.T) {
 	runCrowded(t, 10, nil, func(x *crowded) {
-		ctx, large := x.t.Context(), make([]byte, room.LargeWrite+1)
+		ctx, large := x.t.Context(), make([]byte, limits.LargeWrite+1)
 		x.set(func() { x.busyFor, x.busyWith = "/busy", &op.Error{Code: op.RateLimited, Limit: 1} })
 		go x.c.Create(ctx, "/busy", large)
 		for range 100 {
@@ -170,7 +170,7 @@ func TestByteRateIsShared(t *testing.T) {
 			}
 
 			x.set(func() { x.busyFor, x.busyWith = "/busy", &op.Error{Code: op.RateLimited, Limit: 1} })
-			go at.Create(ctx, "/busy", make([]byte, room.LargeWrite+1))
+			go at.Create(ctx, "/busy", make([]byte, limits.LargeWrite+1))
 			for range 500 {
 				time.Sleep(20 * time.Millisecond)
 				must(at.Exists(ctx, "/"))(x.t)

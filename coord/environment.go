@@ -11,8 +11,8 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/base/certs"
 	"github.com/coord-kv/coord/internal/base/userfile"
+	"github.com/coord-kv/coord/internal/protocol/callerenv"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
-	"github.com/coord-kv/coord/internal/protocol/outer"
 )
 
 // WithEnvironment takes credentials and TLS files from the environment variables of the command coord:
@@ -35,7 +35,7 @@ func (c *config) hasCredentials() bool { return c.header != "" || c.token != nil
 
 // readEnvironment sets what no option has set.
 func (c *config) readEnvironment() error {
-	caller, _ := outer.For(c.endpoints, c.tls != nil || firstSet(tlsVariables) != "", c.hasCredentials())
+	caller, _ := callerenv.For(c.endpoints, c.tls != nil || firstSet(tlsVariables) != "", c.hasCredentials())
 	if !c.hasCredentials() {
 		if err := c.credentialsFromEnvironment(caller); err != nil {
 			return err
@@ -65,7 +65,7 @@ func (c *config) readEnvironment() error {
 	return nil
 }
 
-func (c *config) credentialsFromEnvironment(caller outer.Caller) error {
+func (c *config) credentialsFromEnvironment(caller callerenv.Caller) error {
 	user := os.Getenv("COORD_USER")
 	password, hasPassword := os.LookupEnv("COORD_PASSWORD")
 	token := strings.Trim(os.Getenv("COORD_TOKEN"), " \t\r\n\ufeff")
@@ -74,7 +74,7 @@ func (c *config) credentialsFromEnvironment(caller outer.Caller) error {
 	if caller.Token != "" || caller.TokenFile != "" {
 		token, file = caller.Token, caller.TokenFile
 		err = nil
-	} else if err := outer.CheckTokenVariables(); err != nil {
+	} else if err := callerenv.CheckTokenVariables(); err != nil {
 		return err
 	}
 
@@ -117,9 +117,9 @@ func (c *config) withUnusedVariable(err error) error {
 	unused := ""
 	switch {
 	case !c.hasCredentials() && errors.Is(err, ErrUnauthenticated):
-		unused = cmp.Or(firstSet(credentialVariables), firstSet([]string{outer.TokenFile}))
+		unused = cmp.Or(firstSet(credentialVariables), firstSet([]string{callerenv.TokenFile}))
 	case c.tls == nil && (errors.Is(err, endpoint.NeedsTLS) || handshakeFailed(err)):
-		unused = cmp.Or(firstSet(tlsVariables), firstSet([]string{outer.CA}))
+		unused = cmp.Or(firstSet(tlsVariables), firstSet([]string{callerenv.CA}))
 	}
 	if unused == "" || c.environment {
 		return err

@@ -3,8 +3,8 @@ package coord
 import (
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/queuenode"
-	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/limits"
+	"github.com/coord-kv/coord/internal/schema/queuenode"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -102,7 +102,7 @@ var (
 
 // Estimated sizes of the parts of a stored response.
 const (
-	storedOverhead = 2 * room.AnswerOverhead
+	storedOverhead = 2 * limits.AnswerOverhead
 	resultBytes    = 20
 	statBytes      = 80
 	rankBytes      = 256

@@ -4,12 +4,12 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/coord-kv/coord/internal/protocol/locknode"
-	"github.com/coord-kv/coord/internal/protocol/queuenode"
-	"github.com/coord-kv/coord/internal/protocol/recipenode"
-	"github.com/coord-kv/coord/internal/protocol/room"
-	"github.com/coord-kv/coord/internal/protocol/rulekey"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/internal/limits"
+	"github.com/coord-kv/coord/internal/schema/locknode"
+	"github.com/coord-kv/coord/internal/schema/queuenode"
+	"github.com/coord-kv/coord/internal/schema/recipenode"
+	"github.com/coord-kv/coord/internal/schema/rulekey"
+	"github.com/coord-kv/coord/internal/schema/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -32,19 +32,19 @@ const (
 
 // recordPurpose returns the purpose of writing the node n at path, or Adds if it is no such record. scope is the subtree that
 // has no room.
-func (e *effect) recordPurpose(path string, n *node, scope string) room.Purpose {
+func (e *effect) recordPurpose(path string, n *node, scope string) limits.Purpose {
 	switch {
 	case e.isFailedItem(path, n, scope), e.marksInstance(path, n):
-		return room.Finishes
+		return limits.Finishes
 	case n.dataLen > maxNote:
-		return room.Adds
+		return limits.Adds
 	case e.isClaim(path, n), e.isConsumer(path, n):
-		return room.Receives
+		return limits.Receives
 	case e.recordsAttempt(path), e.configuresQueue(path), e.recordsGrant(path, n), e.opensBarrier(path),
 		e.endsRun(path), e.asksToResign(path, n):
-		return room.Finishes
+		return limits.Finishes
 	}
-	return room.Adds
+	return limits.Adds
 }
 
 // had reports whether a node existed before the effect.

@@ -3,11 +3,11 @@ package fsm
 import (
 	"strings"
 
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/internal/schema/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
-// The state stores the limits of accounts, and front ends apply them (internal/front/access). Only
+// The state stores the limits of accounts, and front ends apply them (internal/frontend/access). Only
 // sessions are also checked here, so that a burst can't exceed their limit.
 
 func (m *machine) limitAccount(x *op.LimitAccount) *op.Error {

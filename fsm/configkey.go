@@ -1,8 +1,8 @@
 package fsm
 
 import (
-	"github.com/coord-kv/coord/internal/protocol/recipenode"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/internal/schema/recipenode"
+	"github.com/coord-kv/coord/internal/schema/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/limits"
 )
 
 // How close clients are to the limits of stored responses, for warnings. No decision depends on it.
@@ -18,12 +18,12 @@ const (
 
 // RetryUse returns the clients that are closest to the limits of stored responses. Its time grows
 // with the number of clients, but not with that of their keys.
-func (v *View) RetryUse() room.RetryUse {
+func (v *View) RetryUse() limits.RetryUse {
 	s := v.State.(*state)
-	return room.RetryUse{Keys: s.mostKeys(), Bytes: s.fullestShare(), Rate: s.highestKeyRate()}
+	return limits.RetryUse{Keys: s.mostKeys(), Bytes: s.fullestShare(), Rate: s.highestKeyRate()}
 }
 
-func (s *state) mostKeys() (most room.ClientUse) {
+func (s *state) mostKeys() (most limits.ClientUse) {
 	owners := s.keyCounts.Snapshot().All()
 	if s.keyCounts.Len() > maxKeyOwners {
 		hits, _ := s.sampleKeyOwners(0)
@@ -32,7 +32,7 @@ func (s *state) mostKeys() (most room.ClientUse) {
 
 	for o := range owners {
 		if n, _ := s.keyCounts.Get(o); n > most.Used && !s.isEndedSession(o.principal) {
-			most = room.ClientUse{
+			most = limits.ClientUse{
 				Client: o.client, Session: sessionOfPrincipal(o.principal),
 				Used: n, Limit: s.limits.PrincipalKeys,
 			}
@@ -41,10 +41,10 @@ func (s *state) mostKeys() (most room.ClientUse) {
 	return most
 }
 
-func (s *state) fullestShare() (most room.ClientUse) {
+func (s *state) fullestShare() (most limits.ClientUse) {
 	for client := range s.clients.Snapshot().All() {
 		if own, share := s.answerShare(client); own > most.Used {
-			most = room.ClientUse{Client: client, Used: own, Limit: max(share, 0)}
+			most = limits.ClientUse{Client: client, Used: own, Limit: max(share, 0)}
 		}
 	}
 	return most
@@ -52,7 +52,7 @@ func (s *state) fullestShare() (most room.ClientUse) {
 
 // highestKeyRate leaves out sessions, because a fast writer is meant to replace its session before
 // the limit. The minute ends with the last batch, so an idle cluster still shows a load test.
-func (s *state) highestKeyRate() (most room.ClientUse) {
+func (s *state) highestKeyRate() (most limits.ClientUse) {
 	if s.limits.KeyWindow <= time.Minute {
 		return most
 	}
@@ -64,7 +64,7 @@ func (s *state) highestKeyRate() (most room.ClientUse) {
 		stored, _ := s.keyCounts.Get(o)
 		sent := min(n*step, stored)
 		if sent > most.Used && n >= minKeyHits && sessionOfPrincipal(o.principal) == 0 {
-			most = room.ClientUse{Client: o.client, Used: sent, Limit: limit}
+			most = limits.ClientUse{Client: o.client, Used: sent, Limit: limit}
 		}
 	}
 	return most

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/limits"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -12,7 +12,7 @@ func TestRetryUse(t *testing.T) {
 	const address, client = "10.0.0.1", "ip:10.0.0.1"
 	for name, test := range map[string]struct {
 		load       func(*keyFixture)
-		keys, rate room.ClientUse
+		keys, rate limits.ClientUse
 	}{
 		"only the last minute counts for the rate": {
 			load: func(f *keyFixture) {
@@ -21,12 +21,12 @@ func TestRetryUse(t *testing.T) {
 				f.write(0, address, 30)
 				f.write(0, "10.0.0.2", 20)
 			},
-			keys: room.ClientUse{Client: client, Used: 130, Limit: 100_000},
-			rate: room.ClientUse{Client: client, Used: 30, Limit: 1666},
+			keys: limits.ClientUse{Client: client, Used: 130, Limit: 100_000},
+			rate: limits.ClientUse{Client: client, Used: 30, Limit: 1666},
 		},
 		"a live session has no rate": {
 			load: func(f *keyFixture) { f.write(f.open(), address, 100) },
-			keys: room.ClientUse{Client: client, Session: 1, Used: 100, Limit: 100_000},
+			keys: limits.ClientUse{Client: client, Session: 1, Used: 100, Limit: 100_000},
 		},
 		"an ended session doesn't count": {
 			load: func(f *keyFixture) {
@@ -41,7 +41,7 @@ func TestRetryUse(t *testing.T) {
 					f.write(0, fmt.Sprintf("10.1.%d.%d", i/256, i%256), 1)
 				}
 			},
-			keys: room.ClientUse{Client: client, Session: 1, Used: 100, Limit: 100_000},
+			keys: limits.ClientUse{Client: client, Session: 1, Used: 100, Limit: 100_000},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -5,16 +5,16 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/base/phrase"
-	"github.com/coord-kv/coord/internal/protocol/queuenode"
-	"github.com/coord-kv/coord/internal/protocol/room"
-	"github.com/coord-kv/coord/internal/protocol/rulekey"
+	"github.com/coord-kv/coord/internal/limits"
+	"github.com/coord-kv/coord/internal/schema/queuenode"
+	"github.com/coord-kv/coord/internal/schema/rulekey"
 	"github.com/coord-kv/coord/op"
 )
 
 // What takes the room, for the text of a refusal. No decision depends on it.
 
 // Largest returns what takes most of the state's memory. It names only nodes that the caller may see.
-func (v *View) Largest(auth []op.Identity) room.Use {
+func (v *View) Largest(auth []op.Identity) limits.Use {
 	s := v.State.(*state)
 	sessions := sessionBytes*int64(s.sessions.Len()) + min(s.textBytes, op.MaxMetadata*int64(s.sessions.Len()))
 	responses := s.answerBytes
@@ -23,9 +23,9 @@ func (v *View) Largest(auth []op.Identity) room.Use {
 	}
 	switch max(s.nodeMemory, sessions, responses) {
 	case sessions:
-		return room.Use{Kind: room.Sessions, Amount: phrase.Mebibytes(sessions)}
+		return limits.Use{Kind: limits.Sessions, Amount: phrase.Mebibytes(sessions)}
 	case responses:
-		return room.Use{Kind: room.Responses, Amount: phrase.Mebibytes(responses)}
+		return limits.Use{Kind: limits.Responses, Amount: phrase.Mebibytes(responses)}
 	}
 	perNode := (s.nodeMemory - s.dataBytes) / int64(s.nodes.Len()) // on average, because subtrees have no count of their memory
 	u, bytes := s.largestIn(op.Root, auth, func(nodes, bytes int64) int64 { return perNode*nodes + bytes })
@@ -35,7 +35,7 @@ func (v *View) Largest(auth []op.Identity) room.Use {
 
 // LargestIn is like Largest for the subtree or prefix of a quota, by the number of nodes or by the
 // size of their data.
-func (v *View) LargestIn(path string, byNodes bool, auth []op.Identity) room.Use {
+func (v *View) LargestIn(path string, byNodes bool, auth []op.Identity) limits.Use {
 	unit, measure := "byte", func(_, bytes int64) int64 { return bytes }
 	if byNodes {
 		unit, measure = "node", func(nodes, _ int64) int64 { return nodes }
@@ -47,23 +47,23 @@ func (v *View) LargestIn(path string, byNodes bool, auth []op.Identity) room.Use
 	}
 
 	u, amount := largest(path, auth, measure)
-	u.MayNotKill = u.Kind == room.Ephemerals && !s.May(op.Root, auth, op.Admin)
+	u.MayNotKill = u.Kind == limits.Ephemerals && !s.May(op.Root, auth, op.Admin)
 	u.Amount = phrase.Plural(int(amount), unit)
-	if u.Kind == room.Nodes {
+	if u.Kind == limits.Nodes {
 		u.Kind = s.kindOfNodes(u.Path, auth)
 	}
 	return u
 }
 
-// kindOfNodes refines room.Nodes for the subtree at path, so that the advice suits the caller.
-func (s *state) kindOfNodes(path string, auth []op.Identity) room.Kind {
+// kindOfNodes refines limits.Nodes for the subtree at path, so that the advice suits the caller.
+func (s *state) kindOfNodes(path string, auth []op.Identity) limits.Kind {
 	switch n, err := s.node(path, auth, op.Read); {
 	case err != nil, path == op.Root: // the root stands for a subtree that can't be named
-		return room.Hidden
+		return limits.Hidden
 	case n.sequence() != nil: // it may be the queue of a ZooKeeper client
-		return room.Nodes
+		return limits.Nodes
 	}
-	return room.Keys
+	return limits.Keys
 }
 
 // SessionsOf names the client whose share of the sessions a caller uses. name is that of most of its sessions, as far as a sample
@@ -101,15 +101,15 @@ var plainPath = lazy.Regexp(`^[\w/.:@=+-]{1,200}$`)
 
 // largestIn descends from path while one child has a large part of the subtree. It ends at a queue or a configuration, which
 // have their own ways to make room. The result is the last node on the way whose name the caller may learn.
-func (s *state) largestIn(path string, auth []op.Identity, measure func(nodes, bytes int64) int64) (room.Use, int64) {
+func (s *state) largestIn(path string, auth []op.Identity, measure func(nodes, bytes int64) int64) (limits.Use, int64) {
 	sizeOf := func(path string) int64 {
 		u, _ := s.Usage(path)
 		return measure(u.Nodes, u.Bytes)
 	}
 	if !plainPath().MatchString(path) {
-		return room.Use{Path: op.Root}, 0
+		return limits.Use{Path: op.Root}, 0
 	}
-	var known room.Use
+	var known limits.Use
 	var knownSize int64
 	for visible := true; ; {
 		size := sizeOf(path)
@@ -117,7 +117,7 @@ func (s *state) largestIn(path string, auth []op.Identity, measure func(nodes, b
 			return u, size
 		}
 		if visible {
-			known, knownSize = room.Use{Path: path}, size
+			known, knownSize = limits.Use{Path: path}, size
 		}
 		next, most := "", int64(0)
 		ephemeral := false
@@ -137,7 +137,7 @@ func (s *state) largestIn(path string, auth []op.Identity, measure func(nodes, b
 		large := most > size/2 || (path == op.Root && most > size/8)
 		switch {
 		case ephemeral && path != op.Root && visible:
-			return room.Use{Kind: room.Ephemerals, Path: path}, size
+			return limits.Use{Kind: limits.Ephemerals, Path: path}, size
 		case !large || !plainPath().MatchString(next) || undeletable(next):
 			return known, knownSize
 		}
@@ -153,7 +153,7 @@ const maxRecipes = 2000
 
 // largestRecipe is largestIn for the key of a prefix. It names a recipe only if that is the largest
 // for certain.
-func (s *state) largestRecipe(key string, auth []op.Identity, measure func(nodes, bytes int64) int64) (room.Use, int64) {
+func (s *state) largestRecipe(key string, auth []op.Identity, measure func(nodes, bytes int64) int64) (limits.Use, int64) {
 	sizeOf := func(path string) int64 {
 		u, _ := s.Usage(path)
 		return measure(u.Nodes, u.Bytes)
@@ -177,27 +177,27 @@ func (s *state) largestRecipe(key string, auth []op.Identity, measure func(nodes
 	items, _ := s.Usage(largest + queuenode.Items)
 	switch u, ok := s.recipeUse(largest, most, sizeOf); {
 	case most == 0:
-		return room.Use{Kind: room.Nothing}, 0
+		return limits.Use{Kind: limits.Nothing}, 0
 	case most < unseen, !plainPath().MatchString(largest), !s.May(largest, auth, op.Read):
-		return room.Use{Kind: room.Recipes, Path: op.Parent(prefix)}, 0
-	case ok && (u.Kind != room.Items || items.Nodes > 1): // an empty queue has no backlog
+		return limits.Use{Kind: limits.Recipes, Path: op.Parent(prefix)}, 0
+	case ok && (u.Kind != limits.Items || items.Nodes > 1): // an empty queue has no backlog
 		return u, most
 	}
-	return room.Use{Kind: room.Recipe, Path: largest}, most
+	return limits.Use{Kind: limits.Recipe, Path: largest}, most
 }
 
 // recipeUse describes the node at path if that is a queue or a configuration, or a part of a queue.
-func (s *state) recipeUse(path string, size int64, sizeOf func(string) int64) (u room.Use, ok bool) {
+func (s *state) recipeUse(path string, size int64, sizeOf func(string) int64) (u limits.Use, ok bool) {
 	queue, rest := splitQueue(path)
 	switch {
 	case strings.HasPrefix(rest, queuenode.Failed), queue == path && sizeOf(queue+queuenode.Failed) > size/2:
-		return room.Use{Kind: room.FailedItems, Path: queue}, true
+		return limits.Use{Kind: limits.FailedItems, Path: queue}, true
 	case queue != "" && s.mostlyDelayed(queue):
-		return room.Use{Kind: room.DelayedItems, Path: queue}, true
+		return limits.Use{Kind: limits.DelayedItems, Path: queue}, true
 	case queue != "":
-		return room.Use{Kind: room.Items, Path: queue}, true
+		return limits.Use{Kind: limits.Items, Path: queue}, true
 	case op.Parent(path) == "/config":
-		return room.Use{Kind: room.Versions, Path: path}, sizeOf(path+"/.history") > size/2
+		return limits.Use{Kind: limits.Versions, Path: path}, sizeOf(path+"/.history") > size/2
 	}
 	return u, false
 }

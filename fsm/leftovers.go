@@ -4,9 +4,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/locknode"
-	"github.com/coord-kv/coord/internal/protocol/recipenode"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/internal/schema/locknode"
+	"github.com/coord-kv/coord/internal/schema/recipenode"
+	"github.com/coord-kv/coord/internal/schema/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/internal/schema/locknode"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -4,8 +4,8 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/coord-kv/coord/internal/protocol/rulekey"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/internal/schema/rulekey"
+	"github.com/coord-kv/coord/internal/schema/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 

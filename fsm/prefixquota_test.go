@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coord-kv/coord/internal/protocol/room"
-	"github.com/coord-kv/coord/internal/protocol/rulekey"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/internal/limits"
+	"github.com/coord-kv/coord/internal/schema/rulekey"
+	"github.com/coord-kv/coord/internal/schema/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -190,14 +190,14 @@ func TestLargestOfPrefix(t *testing.T) {
 	}
 	for _, test := range []struct {
 		nodes []string
-		want  room.Use
+		want  limits.Use
 	}{
-		{nil, room.Use{Kind: room.Nothing}},
-		{append(many(500), "/queues/a-z/items/1", "/queues/b/items/1/2/3"), room.Use{Kind: room.Items, Path: "/queues/a-z"}},
-		{[]string{"/queues/a-/failed/1/about", "/queues/a-1/items/1"}, room.Use{Kind: room.FailedItems, Path: "/queues/a-"}},
-		{[]string{"/queues/a-1", "/queues/a-2/items"}, room.Use{Kind: room.Recipe, Path: "/queues/a-2"}},
-		{[]string{"/queues/a-$(x)/items/1"}, room.Use{Kind: room.Recipes, Path: "/queues"}},
-		{append(many(maxRecipes), "/queues/a-z/items/1"), room.Use{Kind: room.Recipes, Path: "/queues"}},
+		{nil, limits.Use{Kind: limits.Nothing}},
+		{append(many(500), "/queues/a-z/items/1", "/queues/b/items/1/2/3"), limits.Use{Kind: limits.Items, Path: "/queues/a-z"}},
+		{[]string{"/queues/a-/failed/1/about", "/queues/a-1/items/1"}, limits.Use{Kind: limits.FailedItems, Path: "/queues/a-"}},
+		{[]string{"/queues/a-1", "/queues/a-2/items"}, limits.Use{Kind: limits.Recipe, Path: "/queues/a-2"}},
+		{[]string{"/queues/a-$(x)/items/1"}, limits.Use{Kind: limits.Recipes, Path: "/queues"}},
+		{append(many(maxRecipes), "/queues/a-z/items/1"), limits.Use{Kind: limits.Recipes, Path: "/queues"}},
 	} {
 		c := newOldClient(t, MaxLevel)
 		c.do(prefixQuota("/queues/a-", op.Quota{SoftCount: 1}))

@@ -3,34 +3,34 @@ package fsm
 import (
 	"slices"
 
-	"github.com/coord-kv/coord/internal/protocol/room"
-	"github.com/coord-kv/coord/internal/protocol/rulekey"
+	"github.com/coord-kv/coord/internal/limits"
+	"github.com/coord-kv/coord/internal/schema/rulekey"
 	"github.com/coord-kv/coord/op"
 )
 
-// A limit refuses only new work; see package room. Whether a request is new work follows from its effect, so it is executed
+// A limit refuses only new work; see package limits. Whether a request is new work follows from its effect, so it is executed
 // and undone. Its operations wouldn't tell: a Set can grow or shrink a value, and each client library has its own transactions.
 // The trial runs only at a limit.
 
 // Demand returns what a request would do to the state, which stays as it is.
-func (m *Machine) Demand(r *op.Request) room.Demand { return m.writer.demand(r) }
+func (m *Machine) Demand(r *op.Request) limits.Demand { return m.writer.demand(r) }
 
-func (m *machine) demand(r *op.Request) room.Demand {
+func (m *machine) demand(r *op.Request) limits.Demand {
 	// A repetition must get the first response. A refusal would tell its client that the write had no effect.
 	if _, repeated := m.Answer(r); repeated {
-		return room.Demand{Purpose: room.Frees}
+		return limits.Demand{Purpose: limits.Frees}
 	}
 	switch x := r.Op.(type) {
 	case *op.OpenSession:
 		client := m.shareOwner(r.Auth)
 		own, _ := m.clients.Get(client)
 		bytes := sessionBytes + int64(len(x.Name)+len(x.Identity)+len(x.Metadata))
-		return room.Demand{Purpose: room.Connects, Grows: true, Client: client, Sessions: own.sessions, Bytes: bytes}
+		return limits.Demand{Purpose: limits.Connects, Grows: true, Client: client, Sessions: own.sessions, Bytes: bytes}
 	case *op.Replay:
-		return room.Demand{Purpose: room.Adds, Grows: true}
+		return limits.Demand{Purpose: limits.Adds, Grows: true}
 	case *op.Delete:
 		if _, ok := m.nodes.Get(x.Path); ok { // without a trial, which would double the time of a large deletion
-			return room.Demand{Purpose: room.Frees}
+			return limits.Demand{Purpose: limits.Frees}
 		}
 		return m.tryDemand(r)
 	case *op.Create, *op.Set, *op.SetACL, *op.Lead, *op.Txn:
@@ -40,17 +40,17 @@ func (m *machine) demand(r *op.Request) room.Demand {
 		return inspection(r)
 	}
 	// The rest ends or keeps sessions, or administers the cluster. A client that fills it must not prevent its own removal.
-	return room.Demand{Purpose: room.Frees}
+	return limits.Demand{Purpose: limits.Frees}
 }
 
 // inspection is the demand of a request that changes nothing. The response to a sequence number doesn't count, because it
 // replaces those that the request acknowledges.
-func inspection(r *op.Request) room.Demand {
-	return room.Demand{Purpose: room.Inspects, Grows: r.Key != nil}
+func inspection(r *op.Request) limits.Demand {
+	return limits.Demand{Purpose: limits.Inspects, Grows: r.Key != nil}
 }
 
 // tryDemand is demand for an operation on nodes.
-func (m *machine) tryDemand(r *op.Request) room.Demand {
+func (m *machine) tryDemand(r *op.Request) limits.Demand {
 	c := caller{auth: r.Auth, claim: r.Claim}
 	if s, ok := m.sessions.Get(r.Session); ok {
 		c.session, c.zooKeeper = s.id, s.zooKeeper
@@ -62,14 +62,14 @@ func (m *machine) tryDemand(r *op.Request) room.Demand {
 		// The client needs the real error: a recipe goes on after no_node or node_exists. But a deletion that is still on its way
 		// may let the request succeed after all, so it must be small. No such request can make up for a missing node.
 		case err != nil && err.Code != op.NoNode && dataBytesOf(r.Op) > maxNote:
-			d = room.Demand{Purpose: room.Adds, Grows: true}
+			d = limits.Demand{Purpose: limits.Adds, Grows: true}
 		case err != nil:
 		case len(e.events()) > 0:
 			d.Purpose = e.purpose()
 			// The weight has neither ACLs nor stored responses.
-			d.Grows = m.weight() > e.before.weight() || (d.Purpose == room.Adds && (r.Key != nil || e.has(op.ACLChanged)))
+			d.Grows = m.weight() > e.before.weight() || (d.Purpose == limits.Adds && (r.Key != nil || e.has(op.ACLChanged)))
 		case e.before.sum != m.sum: // it has set a quota or raised a sequence number
-			d = room.Demand{Purpose: room.Frees}
+			d = limits.Demand{Purpose: limits.Frees}
 		}
 		return false
 	})
@@ -128,10 +128,10 @@ func (s *state) weight() int64 {
 
 // purpose judges the effect on the whole tree. A value that is overwritten by one of the same size counts as new work, because
 // it takes space in the log.
-func (e *effect) purpose() room.Purpose {
+func (e *effect) purpose() limits.Purpose {
 	grown := e.m.weight() - e.before.weight()
 	if grown < 0 || (grown == 0 && e.has(op.Deleted)) {
-		return room.Frees
+		return limits.Frees
 	}
 	return e.purposeOfGrowth(op.Root, true)
 }
@@ -143,8 +143,8 @@ const maxNote = 8 << 10
 // purposeOfGrowth judges an effect that needs more room below the node at scope. It isn't new work if each node that it leaves
 // behind is a recipe's record of accepted work (accepted.go). With withNotes, it may also be a note for which the client has given up
 // an ephemeral node. Only a reserve of a fixed size bounds these notes.
-func (e *effect) purposeOfGrowth(scope string, withNotes bool) room.Purpose {
-	purpose := room.Finishes
+func (e *effect) purposeOfGrowth(scope string, withNotes bool) limits.Purpose {
+	purpose := limits.Finishes
 	notes := 0 // that the request may still write
 	record := op.Root
 	seen := map[string]bool{}
@@ -159,25 +159,25 @@ func (e *effect) purposeOfGrowth(scope string, withNotes bool) room.Purpose {
 		if !exists {
 			// A claim doesn't count: it takes its room from the reserve, so a client could repeat that for ever.
 			pays := withNotes && existed && old.kind == op.Ephemeral
-			if pays && rulekey.Covers(scope, ev.Path) && e.recordPurpose(ev.Path, old, scope) == room.Adds {
+			if pays && rulekey.Covers(scope, ev.Path) && e.recordPurpose(ev.Path, old, scope) == limits.Adds {
 				notes++
 			}
 			continue
 		}
 		switch p := e.recordPurpose(ev.Path, n, scope); {
 		case ev.Type == op.ACLChanged:
-			return room.Adds
-		case p != room.Adds:
+			return limits.Adds
+		case p != limits.Adds:
 			purpose, record = min(purpose, p), ev.Path
 		case n.dataLen == 0 && op.Within(record, ev.Path): // a parent of the record
 		case n.dataLen <= maxNote:
 			notes--
 		default:
-			return room.Adds
+			return limits.Adds
 		}
 	}
 	if notes < 0 {
-		return room.Adds
+		return limits.Adds
 	}
 	return purpose
 }

@@ -5,13 +5,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/limits"
 	"github.com/coord-kv/coord/op"
 )
 
 // TestDemandChangesNothing: a member that tries requests decides all later ones like a member that doesn't.
 func TestDemandChangesNothing(t *testing.T) {
-	seen := map[room.Purpose]bool{}
+	seen := map[limits.Purpose]bool{}
 	for seed := range uint64(20) {
 		trying, plain := initial(), initial()
 		g := newGenerator(seed)
@@ -29,7 +29,7 @@ func TestDemandChangesNothing(t *testing.T) {
 		}
 		audit(t, trying)
 	}
-	if !seen[room.Adds] || !seen[room.Inspects] || !seen[room.Connects] || !seen[room.Frees] {
+	if !seen[limits.Adds] || !seen[limits.Inspects] || !seen[limits.Connects] || !seen[limits.Frees] {
 		t.Errorf("the random requests had only the purposes %v", seen)
 	}
 }
@@ -55,25 +55,25 @@ func newScenario(t *testing.T, lines ...string) *scenario {
 
 func TestDemand(t *testing.T) {
 	s := newScenario(t, "key=p/1 create /a 12345", "session=@a create /e kind=ephemeral", "create /q/items/n- sequence=1 parents=1")
-	for line, want := range map[string]room.Demand{
-		"set /a 1234":                                   {Purpose: room.Frees},
-		"set /a 54321":                                  {Purpose: room.Adds},
-		"key=p/3 set /a 54321":                          {Purpose: room.Adds, Grows: true},
-		"set_acl /a acl=rwcda+digest:ann:h":             {Purpose: room.Adds, Grows: true},
-		"set /a 123456":                                 {Purpose: room.Adds, Grows: true},
-		"key=p/1 create /a 12345":                       {Purpose: room.Frees},
-		"txn then delete /a; create /b 12345":           {Purpose: room.Frees},
-		"txn then set_quota /a count=1":                 {Purpose: room.Frees},
-		"txn then":                                      {Purpose: room.Inspects},
-		"create /a":                                     {Purpose: room.Inspects},
-		"key=p/2 create /a":                             {Purpose: room.Inspects, Grows: true},
-		"create /a big=9000":                            {Purpose: room.Adds, Grows: true},
-		"create /none/b big=9000":                       {Purpose: room.Inspects},
-		"txn then delete /e; create /b note":            {Purpose: room.Finishes, Grows: true},
-		"txn then delete /a; create /b 123456":          {Purpose: room.Adds, Grows: true},
-		"txn if check /a then delete /a else create /b": {Purpose: room.Frees},
-		"txn if check /b then delete /a else create /b": {Purpose: room.Adds, Grows: true},
-		"session=@a create /q/taken/n-0000000000 kind=ephemeral parents=1": {Purpose: room.Receives, Grows: true},
+	for line, want := range map[string]limits.Demand{
+		"set /a 1234":                                   {Purpose: limits.Frees},
+		"set /a 54321":                                  {Purpose: limits.Adds},
+		"key=p/3 set /a 54321":                          {Purpose: limits.Adds, Grows: true},
+		"set_acl /a acl=rwcda+digest:ann:h":             {Purpose: limits.Adds, Grows: true},
+		"set /a 123456":                                 {Purpose: limits.Adds, Grows: true},
+		"key=p/1 create /a 12345":                       {Purpose: limits.Frees},
+		"txn then delete /a; create /b 12345":           {Purpose: limits.Frees},
+		"txn then set_quota /a count=1":                 {Purpose: limits.Frees},
+		"txn then":                                      {Purpose: limits.Inspects},
+		"create /a":                                     {Purpose: limits.Inspects},
+		"key=p/2 create /a":                             {Purpose: limits.Inspects, Grows: true},
+		"create /a big=9000":                            {Purpose: limits.Adds, Grows: true},
+		"create /none/b big=9000":                       {Purpose: limits.Inspects},
+		"txn then delete /e; create /b note":            {Purpose: limits.Finishes, Grows: true},
+		"txn then delete /a; create /b 123456":          {Purpose: limits.Adds, Grows: true},
+		"txn if check /a then delete /a else create /b": {Purpose: limits.Frees},
+		"txn if check /b then delete /a else create /b": {Purpose: limits.Adds, Grows: true},
+		"session=@a create /q/taken/n-0000000000 kind=ephemeral parents=1": {Purpose: limits.Receives, Grows: true},
 	} {
 		if got := s.m.demand(s.parse(line)); got != want {
 			t.Errorf("%s: demand = %+v, want %+v", line, got, want)
@@ -108,9 +108,9 @@ func TestLargest(t *testing.T) {
 		{[]string{"create /config/shop/.history/1 big=200000 parents=1"}, "The largest part (0.2 MiB) is the versions of the configuration shop: " +
 			"unless you need a rollback, coord rm -R /config/shop/.history deletes them, and keeps the values"},
 		{[]string{"session=@a create /services/web/1 big=200000 kind=ephemeral parents=1"}, "The largest part (0.2 MiB) is the ephemeral nodes " +
-			"in /services/web: they end with their sessions; " + room.EndSessions},
-		{[]string{"create /secret big=200000 acl=r+digest:ann:h"}, room.Use{Path: op.Root}.String()},
-		{[]string{"create /$(x) big=200000"}, room.Use{Path: op.Root}.String()},
+			"in /services/web: they end with their sessions; " + limits.EndSessions},
+		{[]string{"create /secret big=200000 acl=r+digest:ann:h"}, limits.Use{Path: op.Root}.String()},
+		{[]string{"create /$(x) big=200000"}, limits.Use{Path: op.Root}.String()},
 	} {
 		if got := fmt.Sprint(newScenario(t, test.lines...).m.View().Largest(nil)); got != test.want {
 			t.Errorf("after %q:\ngot  %s\nwant %s", test.lines, got, test.want)
@@ -137,7 +137,7 @@ func TestLargestForTeam(t *testing.T) {
 func TestQuotaAdviceSuitsCaller(t *testing.T) {
 	s := newScenario(t, "session=@a create /shop/1 big=200 kind=ephemeral parents=1",
 		"as=super set_rule / acl=rwcda+x509:ops", "as=super set_rule /shop acl=rwcd+x509:shop")
-	for caller, want := range map[string]string{"ops": room.EndSessions, "shop": room.StopPrograms} {
+	for caller, want := range map[string]string{"ops": limits.EndSessions, "shop": limits.StopPrograms} {
 		got := s.m.View().LargestIn("/shop", false, []op.Identity{{Scheme: "x509", ID: caller}}).String()
 		if !strings.HasSuffix(got, want) {
 			t.Errorf("%s gets the advice %q; want %q", caller, got, want)

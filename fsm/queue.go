@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/fsm/tree"
-	"github.com/coord-kv/coord/internal/protocol/queuenode"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/internal/schema/queuenode"
+	"github.com/coord-kv/coord/internal/schema/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/fsm/tree"
-	"github.com/coord-kv/coord/internal/protocol/room"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/internal/limits"
+	"github.com/coord-kv/coord/internal/schema/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -74,7 +74,7 @@ func addCount[K comparable](counts *tree.Map[K, int64], k K, n int64) {
 	}
 }
 
-// sessionOfPrincipal is the inverse of room.SessionPrincipal. It returns 0 for any other text.
+// sessionOfPrincipal is the inverse of limits.SessionPrincipal. It returns 0 for any other text.
 func sessionOfPrincipal(principal string) op.SessionID {
 	hex, ok := strings.CutPrefix(principal, "session:s-")
 	if !ok {
@@ -114,7 +114,7 @@ func (m *machine) indexSessionKey(id keyID, a *answer, by int64) {
 func (m *machine) countEndedKeys(id op.SessionID, by int64) {
 	x := &m.sessionKeys
 	for k, ok := x.first(id, ""); ok; k, ok = x.first(id, k.client+"\x00") {
-		keys, _ := m.keyCounts.Get(keyOwner{room.SessionPrincipal(id), k.client})
+		keys, _ := m.keyCounts.Get(keyOwner{limits.SessionPrincipal(id), k.client})
 		bytes, _ := x.bytes.Get(k.sessionClient)
 		x.addEnded(k.client, by*keys, by*bytes)
 		m.updateEnded(id)
@@ -153,7 +153,7 @@ func (m *machine) deleteEndedKey() bool {
 	}
 
 	k, _ := m.sessionKeys.first(session, "")
-	id := keyID{room.SessionPrincipal(session), k.key}
+	id := keyID{limits.SessionPrincipal(session), k.key}
 	a, _ := m.keys.Get(id)
 	m.deleteKey(keyAge{a.created, id})
 	return true

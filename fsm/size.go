@@ -1,7 +1,7 @@
 package fsm
 
 import (
-	"github.com/coord-kv/coord/internal/protocol/queuenode"
+	"github.com/coord-kv/coord/internal/schema/queuenode"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/locknode"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/internal/schema/locknode"
+	"github.com/coord-kv/coord/internal/schema/stateversion"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/fsm/tree"
-	"github.com/coord-kv/coord/internal/protocol/stateversion"
+	"github.com/coord-kv/coord/internal/schema/stateversion"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/op/wire"
 )

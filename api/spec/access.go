@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/base/lazy"
-	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/limits"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -189,11 +189,11 @@ type Accounts struct {
 
 // Account is an identity that callers prove with a token.
 type Account struct {
-	Name          string           `json:"name"`
-	Administrator bool             `json:"administrator" doc:"the rule of / makes it one"`
-	Rate          int              `json:"rate" doc:"writes a second at each member; 0 for no limit"`
-	Tokens        []AccountToken   `json:"tokens"`
-	Limits        *room.AccountUse `json:"limits,omitempty" doc:"its other limits, and its use of them"`
+	Name          string             `json:"name"`
+	Administrator bool               `json:"administrator" doc:"the rule of / makes it one"`
+	Rate          int                `json:"rate" doc:"writes a second at each member; 0 for no limit"`
+	Tokens        []AccountToken     `json:"tokens"`
+	Limits        *limits.AccountUse `json:"limits,omitempty" doc:"its other limits, and its use of them"`
 }
 
 // AccountToken describes a token.

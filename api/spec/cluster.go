@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/health"
-	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/health"
+	"github.com/coord-kv/coord/internal/limits"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -252,9 +252,9 @@ type Caller struct {
 
 // CallerAccount has the limits of the caller's account.
 type CallerAccount struct {
-	Name   string          `json:"name"`
-	Rate   int             `json:"rate" doc:"writes a second at each member; 0 for no limit"`
-	Limits room.AccountUse `json:"limits" doc:"its other limits, and its use of them"`
+	Name   string            `json:"name"`
+	Rate   int               `json:"rate" doc:"writes a second at each member; 0 for no limit"`
+	Limits limits.AccountUse `json:"limits" doc:"its other limits, and its use of them"`
 }
 
 // PathRights is what a rule grants the caller. A deeper rule or an ACL can take that away.

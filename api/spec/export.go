@@ -1,6 +1,6 @@
 package spec
 
-import "github.com/coord-kv/coord/internal/protocol/history"
+import "github.com/coord-kv/coord/internal/history"
 
 // ExportSubtree downloads a subtree as a file.
 var ExportSubtree = newRoute[Export, None](Info{

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coord-kv/coord/api/handler"
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/front/handler"
-	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/internal/health"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -23,7 +23,7 @@ var copyingSteps = [...]struct {
 	name  string
 	omits map[string]string
 }{
-	{"ShowCluster in internal/front/handler/cluster.go", map[string]string{
+	{"ShowCluster in api/handler/cluster.go", map[string]string{
 		"Plan":    "/v1/cluster/members has it",
 		"Journal": "the vitals have it",
 
@@ -70,7 +70,7 @@ var copyingSteps = [...]struct {
 		"Staleness":   judgedByMember,
 		"Members.RTT": judgedByMember,
 	}},
-	{"Judge in internal/protocol/health (state.go, merge.go)", nil},
+	{"Judge in internal/health (state.go, merge.go)", nil},
 }
 
 const (

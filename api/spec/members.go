@@ -1,7 +1,7 @@
 package spec
 
 import (
-	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/internal/health"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -1,6 +1,6 @@
 package spec
 
-import "github.com/coord-kv/coord/internal/protocol/encode"
+import "github.com/coord-kv/coord/internal/protocol/opjson"
 
 // What the small recipes have in common: each thing has a name, and is a node in the directory of its recipe.
 
@@ -44,7 +44,7 @@ type Value struct {
 
 // NewValue returns the value of data.
 func NewValue(data []byte) Value {
-	if !encode.IsText(data) {
+	if !opjson.IsText(data) {
 		return Value{Base64: data}
 	}
 	text := string(data)

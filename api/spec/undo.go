@@ -1,7 +1,7 @@
 package spec
 
 import (
-	"github.com/coord-kv/coord/internal/protocol/history"
+	"github.com/coord-kv/coord/internal/history"
 	"github.com/coord-kv/coord/op"
 )
 

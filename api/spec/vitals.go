@@ -1,6 +1,6 @@
 package spec
 
-import "github.com/coord-kv/coord/internal/protocol/health"
+import "github.com/coord-kv/coord/internal/health"
 
 // The routes for coord doctor and coord debug.
 var (

@@ -3,7 +3,7 @@ package spec
 import (
 	"slices"
 
-	"github.com/coord-kv/coord/internal/protocol/manual"
+	"github.com/coord-kv/coord/internal/base/manual"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )

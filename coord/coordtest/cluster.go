@@ -12,11 +12,11 @@ import (
 
 	"github.com/coord-kv/coord/api"
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/vfs"
 	"github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/storage"
-	"github.com/coord-kv/coord/internal/cluster/vfs"
-	"github.com/coord-kv/coord/internal/front/metrics"
+	"github.com/coord-kv/coord/internal/frontend/metrics"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -2,7 +2,7 @@
 # Moves clients from ZooKeeper to coord, and back; see docs/zookeeper-move.md. site.sh has the settings.
 #
 # The script decides nothing, and undoes nothing. In each round it collects the reports of the servers, lets coord on one of them
-# decide, and carries out the orders. internal/cluster/zkmove/plan has the rules. The orders are lines:
+# decide, and carries out the orders. internal/zk/zkmove/plan has the rules. The orders are lines:
 #
 #   show TEXT, say TEXT    print on standard output, or on standard error
 #   run JSON               pass this to the next decision

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/test/testenv"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/budget"
+	"github.com/coord-kv/coord/internal/limits/budget"
 )
 
 // blamesClients checks that doctor has these lines, and that nothing advises deleting data.

@@ -10,8 +10,8 @@ import (
 	changelog "github.com/coord-kv/coord"
 	"github.com/coord-kv/coord/docs"
 	"github.com/coord-kv/coord/internal/base/lazy"
+	"github.com/coord-kv/coord/internal/base/manual"
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/protocol/manual"
 )
 
 func newManual(stdio command.Stdio) *cobra.Command {

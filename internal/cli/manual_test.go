@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/docs"
-	"github.com/coord-kv/coord/internal/protocol/manual"
+	"github.com/coord-kv/coord/internal/base/manual"
 )
 
 // TestManualPages: the list has each page, and the command that a message names prints it.

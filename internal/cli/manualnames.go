@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/docs"
+	"github.com/coord-kv/coord/internal/base/manual"
 	"github.com/coord-kv/coord/internal/base/suggest"
-	"github.com/coord-kv/coord/internal/protocol/manual"
 )
 
 // pageOfWord has the words that would otherwise select no page, or a wrong one.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/coord-kv/coord/docs"
 	"github.com/coord-kv/coord/internal/base/lazy"
+	"github.com/coord-kv/coord/internal/base/manual"
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/protocol/manual"
 )
 
 const maxMatches = 10

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/cluster/peer"
-	"github.com/coord-kv/coord/internal/protocol/condition"
-	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/internal/health"
+	"github.com/coord-kv/coord/internal/health/condition"
 	"github.com/coord-kv/coord/test/testenv"
 )
 

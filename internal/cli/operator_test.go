@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coord-kv/coord/api/console"
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
-	"github.com/coord-kv/coord/internal/front/console"
 )
 
 func (d *drill) lacks(line, text string) {

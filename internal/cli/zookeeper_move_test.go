@@ -13,7 +13,7 @@ import (
 // TestMoveCommands imports, restores and exports ZooKeeper's files, after each ordinary mistake.
 func TestMoveCommands(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.CopyFS(dir+"/zk", os.DirFS("../cluster/zkmove/testdata")); err != nil {
+	if err := os.CopyFS(dir+"/zk", os.DirFS("../zk/zkmove/testdata")); err != nil {
 		t.Fatal(err)
 	}
 	t.Chdir(dir)

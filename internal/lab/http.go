@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/coord-kv/coord/internal/front/console/web"
-	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/api/console/web"
+	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/internal/lab/cluster"
 )
 

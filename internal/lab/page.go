@@ -10,8 +10,8 @@ import (
 	"path"
 	"strings"
 
+	"github.com/coord-kv/coord/api/console/web"
 	"github.com/coord-kv/coord/internal/base/lazy"
-	"github.com/coord-kv/coord/internal/front/console/web"
 )
 
 //go:embed ui/*.html ui/*.css ui/*.js

@@ -14,7 +14,7 @@
 // state machine in all interleavings that a seed chooses.
 //
 // The same code runs in the Go client over its connection, in a member for HTTP and WebSocket clients, and in the
-// simulator. The files with a recipe's name in coord, api/spec, front/handler and cli/recipecmd only translate.
+// simulator. The files with a recipe's name in coord, api/spec, api/handler and cli/recipecmd only translate.
 //
 // A recipe has no goroutines, timers or clock. It waits only in calls of a Conn, whose implementation therefore
 // controls the time and the end of waiting. The exceptions are two functions that only the Go

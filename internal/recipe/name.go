@@ -4,7 +4,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/internal/schema/locknode"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -10,9 +10,9 @@ import (
 	"syscall"
 
 	"github.com/coord-kv/coord/internal/base/certs"
+	"github.com/coord-kv/coord/internal/base/vfs"
 	"github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/cluster/storage"
-	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/internal/server/config"
 )
 

@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"github.com/coord-kv/coord/api"
-	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/protocol/budget"
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/frontend"
+	"github.com/coord-kv/coord/internal/health/condition"
+	"github.com/coord-kv/coord/internal/limits/budget"
 )
 
 // ownFiles is the number of open files that are reserved for the members of this process: logs, checkpoints and

@@ -3,7 +3,7 @@ package server
 import (
 	"testing"
 
-	"github.com/coord-kv/coord/internal/protocol/budget"
+	"github.com/coord-kv/coord/internal/limits/budget"
 )
 
 // TestMaxConns: the members of a process reserve file descriptors, and share the rest for client connections and spare places.

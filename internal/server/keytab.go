@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/coord-kv/coord/internal/base/kerberos"
 	"github.com/coord-kv/coord/internal/base/userfile"
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
 	"github.com/coord-kv/coord/internal/server/config"
+	"github.com/coord-kv/coord/internal/zk/kerberos"
 )
 
 // maxKeytab is the limit of zk-keytab in bytes.

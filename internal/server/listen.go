@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/frontend"
 )
 
 // Listen opens a TCP port, unless another process serves at that address.

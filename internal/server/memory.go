@@ -9,8 +9,8 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/base/phrase"
-	"github.com/coord-kv/coord/internal/protocol/budget"
-	"github.com/coord-kv/coord/internal/server/gcpace"
+	"github.com/coord-kv/coord/internal/limits/budget"
+	"github.com/coord-kv/coord/internal/limits/gcpace"
 )
 
 // budget returns the limits that apply to this process.

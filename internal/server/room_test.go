@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/internal/base/memory"
-	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/protocol/budget"
+	"github.com/coord-kv/coord/internal/frontend"
+	"github.com/coord-kv/coord/internal/limits/budget"
 	"github.com/coord-kv/coord/op"
 )
 

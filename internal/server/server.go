@@ -13,12 +13,12 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/coord-kv/coord/internal/base/vfs"
 	"github.com/coord-kv/coord/internal/cluster/member"
-	"github.com/coord-kv/coord/internal/cluster/vfs"
-	"github.com/coord-kv/coord/internal/front/audit"
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/frontend/audit"
+	"github.com/coord-kv/coord/internal/health/condition"
+	"github.com/coord-kv/coord/internal/limits/gcpace"
 	"github.com/coord-kv/coord/internal/server/config"
-	"github.com/coord-kv/coord/internal/server/gcpace"
 	"github.com/coord-kv/coord/internal/server/spool"
 	"github.com/coord-kv/coord/op"
 )

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/vfs"
 	"github.com/coord-kv/coord/internal/cluster/storage"
-	"github.com/coord-kv/coord/internal/cluster/vfs"
-	"github.com/coord-kv/coord/internal/cluster/zkmove"
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
+	"github.com/coord-kv/coord/internal/zk/zkmove"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/cluster/storage"
-	"github.com/coord-kv/coord/internal/cluster/zkmove"
 	"github.com/coord-kv/coord/internal/server/config"
+	"github.com/coord-kv/coord/internal/zk/zkmove"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 )

@@ -15,11 +15,11 @@ import (
 	"github.com/coord-kv/coord/api"
 	"github.com/coord-kv/coord/internal/base/certs"
 	"github.com/coord-kv/coord/internal/base/datafile"
-	"github.com/coord-kv/coord/internal/base/kerberos"
 	"github.com/coord-kv/coord/internal/base/userfile"
-	"github.com/coord-kv/coord/internal/front/zk"
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
 	"github.com/coord-kv/coord/internal/server/config"
+	"github.com/coord-kv/coord/internal/zk"
+	"github.com/coord-kv/coord/internal/zk/kerberos"
 )
 
 // zooKeeperPort is the front end for ZooKeeper's clients, with its listeners and files.

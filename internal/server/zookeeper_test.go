@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coord-kv/coord/internal/base/kerberos"
-	"github.com/coord-kv/coord/internal/base/kerberos/kerberostest"
 	"github.com/coord-kv/coord/internal/server/config"
+	"github.com/coord-kv/coord/internal/zk/kerberos"
+	"github.com/coord-kv/coord/internal/zk/kerberos/kerberostest"
 )
 
 // TestSASLUsers: a reload takes a file as editors save it. After an invalid one, the earlier users stay.

@@ -123,7 +123,7 @@ func TestDismissOneService(t *testing.T) {
 func TestSignsNeedNoSpecialFont(t *testing.T) {
 	t.Parallel()
 	for _, extension := range []string{".js", ".css"} {
-		for name, text := range sources(t, "../../internal/front/console/ui", extension) {
+		for name, text := range sources(t, "../../api/console/ui", extension) {
 			for _, c := range text {
 				if c > 0xff && !strings.ContainsRune("–−‘’“”…", c) {
 					t.Errorf("%s has %c (%[2]U)", name, c)

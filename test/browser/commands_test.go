@@ -19,7 +19,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coord-kv/coord/internal/front/console"
+	"github.com/coord-kv/coord/api/console"
 )
 
 // exampleCalls has arguments for each function of cli.js that takes any, so that each flag occurs.
@@ -116,7 +116,7 @@ func TestLineAtEachAddress(t *testing.T) {
 	p := open(t, server.URL+console.PagePath)
 
 	// The file gets each address as a parameter, so that nothing has to listen there.
-	source := strings.ReplaceAll(labFile(t, "../../internal/front/console/ui/cli.js"), "\nexport ", "\n")
+	source := strings.ReplaceAll(labFile(t, "../../api/console/ui/cli.js"), "\nexport ", "\n")
 	for address, want := range map[string]string{
 		"http://localhost:7070/ui/":         "http://localhost:7070",
 		"http://127.0.0.1:7070/ui/":         "http://127.0.0.1:7070",
@@ -203,23 +203,25 @@ func tryLine(t *testing.T, bin, line, address string) error {
 // repairs returns the commands in the sources of the health report, as JavaScript arrays. No test
 // could cause all the faults that show them.
 func repairs(t *testing.T, address string) (all []string) {
-	for _, dir := range []string{"health", "condition"} {
-		before := len(all)
-		for name, text := range sources(t, "../../internal/protocol/"+dir, ".go") {
-			file, err := parser.ParseFile(token.NewFileSet(), name, text, 0)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for node := range ast.Preorder(file) {
-				if words := commandIn(node, address); len(words) > 1 {
-					array, _ := json.Marshal(words)
-					all = append(all, string(array))
-				}
+	found := map[string]bool{}
+	for name, text := range sources(t, "../../internal/health", ".go") {
+		file, err := parser.ParseFile(token.NewFileSet(), name, text, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if file.Name.Name == "platform" { // its commands are those of other tools
+			continue
+		}
+		for node := range ast.Preorder(file) {
+			if words := commandIn(node, address); len(words) > 1 {
+				array, _ := json.Marshal(words)
+				all = append(all, string(array))
+				found[file.Name.Name] = true
 			}
 		}
-		if len(all) == before {
-			t.Errorf("found no command in package %s", dir)
-		}
+	}
+	if !found["health"] || !found["condition"] {
+		t.Errorf("found commands in the packages %v, want some in health and condition", found)
 	}
 	return all
 }
@@ -276,7 +278,7 @@ func sources(t *testing.T, dir, extension string) map[string]string {
 // TestLinesAreInOneFile: testCommandLines would miss a line that a screen writes or extends itself.
 func TestLinesAreInOneFile(t *testing.T) {
 	own := regexp.MustCompile("['\"`]coord['\"` ].*" + `|\bcoord\.[a-z]\w*\([^()]*\) \+.*|\bcoord\.repair\(\[.*`)
-	for name, text := range sources(t, "../../internal/front/console/ui", ".js") {
+	for name, text := range sources(t, "../../api/console/ui", ".js") {
 		for _, found := range own.FindAllString(text, -1) {
 			if filepath.Base(name) != "cli.js" && !strings.HasPrefix(found, "'coord itself'") {
 				t.Errorf("%s: move this command to cli.js: %s", name, found)

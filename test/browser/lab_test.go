@@ -277,7 +277,7 @@ func TestLabDiagrams(t *testing.T) {
 	p, _ := labOpen(t)
 	light := regexp.MustCompile(`light-dark\((#\w+), #\w+\)`)
 	style := labFile(t, "../../internal/lab/ui/diagram.css")
-	for _, token := range regexp.MustCompile(`(--[\w-]+):\s+([^;]+);`).FindAllStringSubmatch(labFile(t, "../../internal/front/console/web/shared/base.css"), -1) {
+	for _, token := range regexp.MustCompile(`(--[\w-]+):\s+([^;]+);`).FindAllStringSubmatch(labFile(t, "../../api/console/web/shared/base.css"), -1) {
 		style = strings.ReplaceAll(style, "var("+token[1]+")", token[2])
 	}
 	style = light.ReplaceAllString(style, "$1")

@@ -236,7 +236,7 @@ func TestStaleActionsAreComplete(t *testing.T) {
 		covered = append(covered, a.button)
 	}
 
-	all := strings.Join(slices.Collect(maps.Values(sources(t, "../../internal/front/console/ui", ".js"))), "")
+	all := strings.Join(slices.Collect(maps.Values(sources(t, "../../api/console/ui", ".js"))), "")
 	buttons := regexp.MustCompile(`\bbutton: '([^']+)'`).FindAllStringSubmatch(all, -1)
 	if len(buttons) < len(covered)/2 {
 		t.Fatalf("found only the buttons %q", buttons)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/internal/schema/locknode"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/coord-kv/coord/internal/protocol/jute"
-	"github.com/coord-kv/coord/internal/protocol/zkclient"
+	"github.com/coord-kv/coord/internal/zk/zkclient"
 )
 
 // greed is several clients that each take as much of a member as it gives them, and keep that. Each has a loopback address of its own,

@@ -20,10 +20,10 @@ import (
 
 	"github.com/gorilla/websocket"
 
-	"github.com/coord-kv/coord/internal/base/kerberos/kerberostest"
-	"github.com/coord-kv/coord/internal/front/frontend"
-	"github.com/coord-kv/coord/internal/front/ws"
+	"github.com/coord-kv/coord/api/ws"
+	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/internal/protocol/jute"
+	"github.com/coord-kv/coord/internal/zk/kerberos/kerberostest"
 	"github.com/coord-kv/coord/test/testenv"
 )
 

@@ -11,9 +11,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
 	"github.com/coord-kv/coord/internal/protocol/jute"
-	"github.com/coord-kv/coord/internal/protocol/zkclient"
+	"github.com/coord-kv/coord/internal/zk/zkclient"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
@@ -32,7 +32,7 @@ func TestStandby(t *testing.T) {
 	files := filepath.Join(data, "version-2")
 	config := filepath.Join(data, "zoo.cfg")
 	backup := filepath.Join(data, "backup")
-	check(os.CopyFS(files, os.DirFS("../../internal/cluster/zkmove/testdata/version-2")))
+	check(os.CopyFS(files, os.DirFS("../../internal/zk/zkmove/testdata/version-2")))
 	check(os.Remove(filepath.Join(files, "snapshot.2a")))
 	check(os.Rename(filepath.Join(files, "log.2c"), filepath.Join(data, "later")))
 	check(os.WriteFile(config, []byte("dataDir="+data), 0o600))

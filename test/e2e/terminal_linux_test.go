@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/coord-kv/coord/internal/protocol/recipenode"
+	"github.com/coord-kv/coord/internal/schema/recipenode"
 	"github.com/coord-kv/coord/test/testenv"
 )
 

@@ -19,7 +19,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/certs"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/protocol/jute"
-	"github.com/coord-kv/coord/internal/protocol/zkclient"
+	"github.com/coord-kv/coord/internal/zk/zkclient"
 	"github.com/coord-kv/coord/test/testenv"
 )
 

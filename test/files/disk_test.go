@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/internal/base/vfs"
 )
 
 const (

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coord-kv/coord/internal/cluster/turn"
-	"github.com/coord-kv/coord/internal/cluster/vfs"
-	"github.com/coord-kv/coord/internal/protocol/condition"
-	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/internal/base/vfs"
+	"github.com/coord-kv/coord/internal/cluster/maystop"
+	"github.com/coord-kv/coord/internal/health"
+	"github.com/coord-kv/coord/internal/health/condition"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/testenv"
 )
@@ -118,7 +118,7 @@ func TestSuspendedMember(t *testing.T) {
 				if reported, _ := m.Survey(ctx); len(reported) != 2 {
 					t.Errorf("%d members have sent their conditions, want 2", len(reported))
 				}
-				if v := m.MayStop(health.StopRequest{}); v.Cause != string(turn.LostFiles) {
+				if v := m.MayStop(health.StopRequest{}); v.Cause != string(maystop.LostFiles) {
 					t.Errorf("the verdict for an operator is %+v, want a no because of lost files", v)
 				}
 				if v := m.MayStop(health.StopRequest{PreStop: true}); !v.MayStop || v.Outage {

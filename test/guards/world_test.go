@@ -23,7 +23,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/memnet"
 	"github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/cluster/peer"
-	"github.com/coord-kv/coord/internal/front/frontend"
+	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -13,7 +13,7 @@ import (
 )
 
 // treesWithWords are the directories whose tests, with those of all subpackages, must have words in their failure messages.
-var treesWithWords = []string{"fsm", "internal/cluster/replica", "internal/cluster/storage", "internal/front/zk"}
+var treesWithWords = []string{"fsm", "internal/cluster/replica", "internal/cluster/storage", "internal/zk"}
 
 var (
 	formatVerb = regexp.MustCompile(`%[-+# 0-9.*\[\]]*[a-zA-Z%]`)

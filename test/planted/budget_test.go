@@ -25,13 +25,13 @@ func init() {
 			{"internal/base/memory/brake.go", `if has < b.kept.Load() {`, `if false {`},
 		}, "internal/base/memory"},
 		{"budget-watch-paths", "a ZooKeeper watch with a path of 255 bytes counts like one with a short path", []edit{
-			{"internal/front/zk/watches.go", `const withoutPath = 136`, `const withoutPath = -1 << 20`},
-		}, "internal/front/zk:WatchesCountAsTheirMemory"},
+			{"internal/zk/watches.go", `const withoutPath = 136`, `const withoutPath = -1 << 20`},
+		}, "internal/zk:WatchesCountAsTheirMemory"},
 		{"budget-announced-size", "a ZooKeeper request counts with its announced size", []edit{
-			{"internal/front/zk/largeframe.go", `Bytes: min(max(r.n, firstPiece), rest)`, `Bytes: rest`},
-		}, "internal/front/zk:SlowUploads"},
+			{"internal/zk/largeframe.go", `Bytes: min(max(r.n, firstPiece), rest)`, `Bytes: rest`},
+		}, "internal/zk:SlowUploads"},
 		{"budget-slow-uploads-fill", "slow ZooKeeper requests take the whole share of their neighbours", []edit{
-			{"internal/front/frontend/holder.go", `share /= 2`, ``},
-		}, "internal/front/zk:SlowUploads"},
+			{"internal/frontend/holder.go", `share /= 2`, ``},
+		}, "internal/zk:SlowUploads"},
 	}...)
 }

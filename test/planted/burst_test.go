@@ -7,16 +7,16 @@ func init() {
 			{"api/txn.go", `c.reserve(expected)`, `c.reserve(0*expected)`},
 		}, "api"},
 		{"burst-frozen-keeps-room", "unread responses stop the other requests of their client", []edit{
-			{"internal/front/frontend/room.go", `overdueAfter = time.Second`, `overdueAfter = time.Hour`},
+			{"internal/frontend/room.go", `overdueAfter = time.Second`, `overdueAfter = time.Hour`},
 		}, "api"},
 		{"burst-overdue-unbounded", "slow readers get rooms without end", []edit{
-			{"internal/front/frontend/room.go", `p.overdue+int64(r.expected) > answers.Total || `, ``},
-		}, "internal/front/frontend"},
+			{"internal/frontend/room.go", `p.overdue+int64(r.expected) > answers.Total || `, ``},
+		}, "internal/frontend"},
 		{"burst-closes-stream", "a full member closes connections that are in use", []edit{
 			{"api/headersize.go", `c.SetIdle(state == http.StateIdle)`, `c.SetIdle(true)`},
 		}, "api"},
 		{"burst-closes-newest", "a full member closes the connections that were used last", []edit{
-			{"internal/front/frontend/idle.go", `cmp.Compare(a.since, b.since)`, `cmp.Compare(b.since, a.since)`},
-		}, "internal/front/frontend"},
+			{"internal/frontend/idle.go", `cmp.Compare(a.since, b.since)`, `cmp.Compare(b.since, a.since)`},
+		}, "internal/frontend"},
 	}...)
 }

@@ -18,7 +18,7 @@ func init() {
 			{"fsm/purpose.go", `m.Answer(r); repeated {`, `m.Answer(r); repeated && false {`},
 		}, "fsm:TestDemand$"},
 		{"full-trial-kept", "a trial leaves its changes in the state", []edit{
-			{"fsm/purpose.go", "d = room.Demand{Purpose: room.Frees}\n\t\t}\n\t\treturn false", "d = room.Demand{Purpose: room.Frees}\n\t\t}\n\t\treturn true"},
+			{"fsm/purpose.go", "d = limits.Demand{Purpose: limits.Frees}\n\t\t}\n\t\treturn false", "d = limits.Demand{Purpose: limits.Frees}\n\t\t}\n\t\treturn true"},
 		}, "fsm:TestDemandChangesNothing"},
 		{"full-note-elsewhere", "an ephemeral node outside a quota's subtree pays for a node inside it", []edit{
 			{"fsm/purpose.go", `rulekey.Covers(scope, ev.Path)`, `rulekey.Covers(op.Root, ev.Path)`},
@@ -30,10 +30,10 @@ func init() {
 			{"fsm/grantees.go", `if !yield(a.ref.List) {`, `if !yield(a.ref.List[:0]) {`},
 		}, "api:TestSharedResponseKeepsRights"},
 		{"wait-interrupts-read", "the end of a wait looks like an outage", []edit{
-			{"internal/front/handler/wait.go", `if !waitIsOver(ctx) {`, `if ctx.Err() != nil {`},
+			{"api/handler/wait.go", `if !waitIsOver(ctx) {`, `if ctx.Err() != nil {`},
 		}, "api:TestWaitEndsDuringStep"},
 		{"full-late-writes", "writes that were admitted in time use up the reserve", []edit{
-			{reserve, `return d.Purpose == room.Adds && d.Grows`, `return d.Purpose < room.Adds && d.Grows`},
+			{reserve, `return d.Purpose == limits.Adds && d.Grows`, `return d.Purpose < limits.Adds && d.Grows`},
 		}, core + "TestLateWritesLeaveReserve"},
 		{"full-endless-reserve", "the reserve has no bound", []edit{
 			{reserve, `r.used = max(0, r.used+`, `r.used = min(0, r.used+`},

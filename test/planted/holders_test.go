@@ -14,7 +14,7 @@ var holderBugs = []bug{
 		{"api/watch.go", `w.pos = first[n-1].Zxid`, `w.pos = pos`},
 	}, "api"},
 	{"path-header-unchecked", "a header reaches a path that a proxy doesn't allow", []edit{
-		{"internal/front/rest/router/path.go", ` || !mayArriveAs(sent, arrived)`, ``},
+		{"api/router/path.go", ` || !mayArriveAs(sent, arrived)`, ``},
 	}, "api"},
 	{"two-last-attempts", "a job that crashes its worker makes the item beside it fail", []edit{
 		{"internal/recipe/queue/consume.go", `, NoLastUntil: slots.last}`, `}`},

@@ -14,11 +14,11 @@ var hungBugs = []bug{
 		{"internal/recipe/once/period.go", `return min(left, s.period.Stat.TTL)`, `return longestPeriod(every)`},
 	}, "internal/recipe/once"},
 	{"failure-counts-for-ever", "the alert for a failed job that never runs again never ends", []edit{
-		{"internal/front/metrics/hung.go", ` && now.Sub(r.Ended.Std()) < failureCounts`, ``},
-	}, "internal/front/metrics"},
+		{"internal/frontend/metrics/hung.go", ` && now.Sub(r.Ended.Std()) < failureCounts`, ``},
+	}, "internal/frontend/metrics"},
 	{"survey-skips-rest-of-queue", "a scrape that ends inside a queue hides its other items", []edit{
-		{"internal/front/metrics/hung.go", `resumes && !walkQueue(begun, claim)`, `resumes && claim == "" && !walkQueue(begun, claim)`},
-	}, "internal/front/metrics"},
+		{"internal/frontend/metrics/hung.go", `resumes && !walkQueue(begun, claim)`, `resumes && claim == "" && !walkQueue(begun, claim)`},
+	}, "internal/frontend/metrics"},
 	{"failed-item-loses-data", "an item that an operator fails loses its data", []edit{
 		{"internal/recipe/queue/remove.go", `Path: q.aside(to), Data: r.item.Data}`, `Path: q.aside(to)}`},
 	}, "internal/cli"},

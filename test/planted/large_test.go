@@ -5,8 +5,8 @@ func init() {
 	const room, memoryTest = "internal/cli/admincmd/room.go", "internal/cli:TestDataIsComparedWithMemory"
 	bugs = append(bugs, []bug{
 		{"large-list-refused", "a list of children above max-answer-memory is refused", []edit{
-			{"internal/front/zk/read.go", `int64(r.size-r.spliced) > limit`, `int64(r.size) > limit`},
-		}, "internal/front/zk:TestListLargerThanTheShare"},
+			{"internal/zk/read.go", `int64(r.size-r.spliced) > limit`, `int64(r.size) > limit`},
+		}, "internal/zk:TestListLargerThanTheShare"},
 		{"large-deleted-name-counts", "a list's frame is too long after a deletion", []edit{
 			{"fsm/tree.go", `d.nameBytes -= int64(len(op.Base(path)))`, ``},
 		}, "fsm:TestNodesOfAPackedTree"},
@@ -20,8 +20,8 @@ func init() {
 			{room, `s, guess.guessed = guess, true`, `s = guess`},
 		}, memoryTest},
 		{"large-follower-floods-log", "a follower reports a full standby again and again", []edit{
-			{"internal/cluster/zkmove/follow.go", `case trouble != "" && f.passed:`, `case trouble != "":`},
-		}, "internal/cluster/zkmove:TestFollowerReportsLastingTroubleOnce"},
+			{"internal/zk/zkmove/follow.go", `case trouble != "" && f.passed:`, `case trouble != "":`},
+		}, "internal/zk/zkmove:TestFollowerReportsLastingTroubleOnce"},
 		{"large-replay-is-current", "a member counts as current halfway through its log", []edit{
 			{"internal/cluster/replica/stale.go", `why = r.overdue(p)`, ``},
 		}, "internal/cluster/replica:TestStalledMemberIsStale"},

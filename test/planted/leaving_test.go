@@ -32,8 +32,8 @@ var leavingBugs = []bug{
 		{"coord/clusters.go", `len(ids) > 0 || o.reached`, `true`},
 	}, "coord:TestListThatIsDownAtTheStart"},
 	{"zk-stalls-add-up", "a short stall disconnects ZooKeeper's clients if there was one before", []edit{
-		{"internal/front/zk/server.go", `s.staleAt = 0`, ``},
-	}, "internal/front/zk:TestStaleMemberLetsClientsGo"},
+		{"internal/zk/server.go", `s.staleAt = 0`, ``},
+	}, "internal/zk:TestStaleMemberLetsClientsGo"},
 	{"stale-keeps-connection", "a client behind a TCP balancer stays at a stale member", []edit{
 		{"api/problem.go", `c.closeIfStale()`, ``},
 	}, "api:TestStaleClosesConnection"},

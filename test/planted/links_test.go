@@ -35,7 +35,7 @@ func init() {
 			{"internal/server/spool/spool.go", `w.bytes[w.from]+len(p)`, `w.bytes[Log]+w.bytes[Audit]+len(p)`},
 		}, "internal/server/spool"},
 		{"connect-oldest-first", "each turn goes to a client that is about to give up", []edit{
-			{"internal/front/frontend/line.go", `case impatient:`, `case impatient && false:`},
-		}, "internal/front/frontend"},
+			{"internal/frontend/line.go", `case impatient:`, `case impatient && false:`},
+		}, "internal/frontend"},
 	}...)
 }

@@ -2,7 +2,7 @@ package planted
 
 // Bugs in the checks that precede a move from ZooKeeper, or back.
 func init() {
-	const zkmove = "internal/cluster/zkmove"
+	const zkmove = "internal/zk/zkmove"
 	bugs = append(bugs, []bug{
 		{"move-empty-directory-votes", "an empty directory counts for the majority", []edit{
 			{zkmove + "/newest.go", `len(whole) < best.Needed`, `len(whole)+len(partial) < best.Needed`},

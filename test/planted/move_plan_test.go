@@ -3,7 +3,7 @@ package planted
 // Bugs in the steps of move.sh, and in how they are decided.
 func init() {
 	const (
-		dir          = "internal/cluster/zkmove/plan"
+		dir          = "internal/zk/zkmove/plan"
 		step, decide = dir + "/step.go", dir + "/decide.go"
 		goals, serve = dir + "/goals.go", dir + "/serve.go"
 		orders       = dir + ":TestAllOrders"
@@ -51,17 +51,17 @@ func init() {
 			{dir + "/state.go", `r.Origin != p.Origin`, `false`},
 		}, dir + ":TestVolumeOfAnEarlierMove"},
 		{"move-trusts-export", "the way back goes on although the export has left ZooKeeper's old files", []edit{
-			{"internal/cluster/zkmove/host/export.go", `op.Zxid(c.First) < want`, `want == 0`},
-		}, "internal/cluster/zkmove/host:TestExportLooksForItsFiles"},
+			{"internal/zk/zkmove/host/export.go", `op.Zxid(c.First) < want`, `want == 0`},
+		}, "internal/zk/zkmove/host:TestExportLooksForItsFiles"},
 		{"move-coord-is-zookeeper", "coord at the client port counts as a single ZooKeeper", []edit{
-			{"internal/cluster/zkmove/running.go", `return !isCoord(at.String())`, `return true`},
-		}, "internal/cluster/zkmove:TestStandaloneVoterIsNotCoord"},
+			{"internal/zk/zkmove/running.go", `return !isCoord(at.String())`, `return true`},
+		}, "internal/zk/zkmove:TestStandaloneVoterIsNotCoord"},
 		{"move-keeps-standby-backup", "the standby's backup stays the newest one after the cut-over", []edit{
 			{"internal/cluster/backup/schedule.go", `s.valid.Standby && !v.IsStandby()`, `false`},
 		}, "internal/cluster/backup:TestBackupFollowsCutOver"},
 		{"move-import-ignores-fence", "an import reads fenced files", []edit{
-			{"internal/cluster/zkmove/files.go", `case !j.IgnoreFence:`, `case false:`},
-		}, "internal/cluster/zkmove:TestImportRefusesAFence"},
+			{"internal/zk/zkmove/files.go", `case !j.IgnoreFence:`, `case false:`},
+		}, "internal/zk/zkmove:TestImportRefusesAFence"},
 		{"move-fenced-member-starts", "a member starts beside the ZooKeeper that has its data", []edit{
 			{"internal/server/standby.go", `err != nil || dir == ""`, `err != nil || dir != ""`},
 		}, "internal/server:TestMarksOfAMove"},

@@ -16,7 +16,7 @@ func init() {
 			{"internal/cluster/storage/bolt.go", `m.boltHandle = fresh.boltHandle`, ``},
 		}, "internal/cluster/member"},
 		{"expiry-ignores-lifetime", "a new certificate for a day is critical", []edit{
-			{"internal/protocol/condition/rules.go", `if lifetime <= 0 {`, `if true {`},
-		}, "internal/protocol/condition"},
+			{"internal/health/condition/rules.go", `if lifetime <= 0 {`, `if true {`},
+		}, "internal/health/condition"},
 	}...)
 }

@@ -4,7 +4,7 @@ package planted
 func init() {
 	bugs = append(bugs, []bug{
 		{"session-account-public", "everybody sees the account of a session", []edit{
-			{"internal/front/handler/sessions.go", `ID: s.Account}) || v.Access().Administers(auth)`, `ID: s.Account}) || true`},
+			{"api/handler/sessions.go", `ID: s.Account}) || v.Access().Administers(auth)`, `ID: s.Account}) || true`},
 		}, "internal/cli:TestSessionsOfAnAccount"},
 		{"session-account-old-version", "a ZooKeeper session records its account in state version 8 too", []edit{
 			{"fsm/session.go", ` && m.stateVersion >= stateversion.SessionAccounts`, ``},

@@ -2,9 +2,9 @@ package planted
 
 func init() {
 	const (
-		port     = "internal/front/zk"
-		frontend = "internal/front/frontend"
-		kerberos = "internal/base/kerberos"
+		port     = "internal/zk"
+		frontend = "internal/frontend"
+		kerberos = "internal/zk/kerberos"
 	)
 	bugs = append(bugs, []bug{
 		{"portable-kept-alive", "a stranger's pings keep a portable session alive", []edit{

@@ -10,8 +10,8 @@ func init() {
 			{"fsm/crowded.go", `limit == 0 || room <= 0`, `limit == 0`},
 		}, "fsm:TestQuotaKeepsPastHoldersIfThatIsNoHelp"},
 		{"quota-bytes-never-full", "a quota that is a few bytes short doesn't show as full", []edit{
-			{"internal/protocol/room/quota.go", `bytesFull(nodes, bytes, q.HardBytes)`, `above(bytes+1, q.HardBytes)`},
-		}, "internal/protocol/room:TestQuotaState"},
+			{"internal/limits/quota.go", `bytesFull(nodes, bytes, q.HardBytes)`, `above(bytes+1, q.HardBytes)`},
+		}, "internal/limits:TestQuotaState"},
 		{"prefix-forgets-deletions", "an emptied queue still fills the quota of its prefix", []edit{
 			{"fsm/tree.go", `m.addPrefixSize(p.path, -1, -int64(p.node.dataLen))`, ``},
 		}, "fsm:TestPrefixSizes"},

@@ -7,8 +7,8 @@ func init() {
 			{"internal/cluster/replica/slot.go", `k == nil || !k.Reusable()`, `k == nil`},
 		}, "internal/cluster/replica"},
 		{"write-reused-early", "a WebSocket write is reused while its reader is still submitting it", []edit{
-			{"internal/front/ws/write.go", `r.submit != nil && r.abandon != nil`, `r.submit != nil`},
-		}, "internal/front/ws"},
+			{"api/ws/write.go", `r.submit != nil && r.abandon != nil`, `r.submit != nil`},
+		}, "api/ws"},
 		{"proof-dated-late", "a proof counts from when it is applied, so a member that is always far behind seems current", []edit{
 			{"internal/cluster/replica/core/reads.go", `q.provedAt = first.start`, `q.provedAt = q.c.now.Mono`},
 		}, "internal/cluster/replica/core"},

@@ -4,7 +4,7 @@ package planted
 func init() {
 	bugs = append(bugs, []bug{
 		{"rate-passes-large", "a large write passes the rate with a release", []edit{
-			{"internal/front/access/finish.go", ` || len(op.AppendOp(nil, o)) > MaxFinishBytes+f.moved`, ``},
+			{"internal/frontend/access/finish.go", ` || len(op.AppendOp(nil, o)) > MaxFinishBytes+f.moved`, ``},
 		}, "test/whole:TestRateStillLimits"},
 		{"rate-ack-waits", "an acknowledgement waits behind the refused request for the next item", []edit{
 			{"internal/recipe/queue/receive.go", `recipe.Acquiring(context.WithoutCancel(ctx))`, `context.WithoutCancel(ctx)`},

@@ -7,10 +7,10 @@ func init() {
 			{"internal/cluster/member/restarts.go", `m.restarts.note(m.id, at)`, `_ = at`},
 		}, "internal/cli"},
 		{"recurring-never-ends", "a fault that was repaired is reported for two hours", []edit{
-			{"internal/protocol/condition/episodes.go", ` || now.Sub(e[len(e)-1]) > recurrenceIn`, ``},
+			{"internal/health/condition/episodes.go", ` || now.Sub(e[len(e)-1]) > recurrenceIn`, ``},
 		}, "internal/cli"},
 		{"lasting-condition-recurs", "each look at a condition counts as an episode", []edit{
-			{"internal/front/vitals/faults.go", `if x.last.Since != c.Since {`, `if true {`},
+			{"internal/frontend/vitals/faults.go", `if x.last.Since != c.Since {`, `if true {`},
 		}, "internal/cli"},
 		{"token-lifetime-old-version", "tokens record their issue in state version 5 too", []edit{
 			{"fsm/accounts.go", ` && m.stateVersion >= stateversion.TokenLifetimes`, ``},

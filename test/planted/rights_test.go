@@ -4,7 +4,7 @@ package planted
 func init() {
 	bugs = append(bugs, []bug{
 		{"rights-denial-reveals-rule", "a denial shows that another team has a rule", []edit{
-			{"internal/front/access/denied.go", `allowed(rules, node, c) != has`, `rules.RuleFor(node).Path != rules.RuleFor(path).Path`},
+			{"internal/frontend/access/denied.go", `allowed(rules, node, c) != has`, `rules.RuleFor(node).Path != rules.RuleFor(path).Path`},
 		}, "api:TestDeniedRevealsNothing"},
 		{"rights-of-others", "whoami lists the paths of other teams", []edit{
 			{"fsm/grantees.go", `g.to != id || len(paths) == end`, `len(paths) == end`},

@@ -4,13 +4,13 @@ package planted
 func init() {
 	bugs = append(bugs, []bug{
 		{"spec-acl-entry-selects", "PUT with an entry in ?acl is routed to the access control list", []edit{
-			{"internal/front/rest/router/router.go", `value != "" && rt.Has(v.Switch)`, `value != "" && false`},
+			{"api/router/router.go", `value != "" && rt.Has(v.Switch)`, `value != "" && false`},
 		}, "api/spec"},
 		{"spec-etag-ignored", "operations ignore if_match", []edit{
 			{"api/spec/operations.go", `cond, _ := ParseETag(c.IfMatch)`, `cond := op.Always`},
 		}, "api/spec"},
 		{"spec-base64-skipped", "data_base64 is read only together with data", []edit{
-			{"internal/front/rest/bind/bind.go", ` && f.Type != bytesType`, ``},
+			{"api/bind/bind.go", ` && f.Type != bytesType`, ``},
 		}, "api/spec"},
 		{"spec-max-ahead", "a client doesn't wait although exactly max_ahead others are ahead", []edit{
 			{"internal/recipe/lock/lock.go", `> l.spec.MaxAhead`, `>= l.spec.MaxAhead`},
@@ -28,7 +28,7 @@ func init() {
 			{"internal/recipe/appconfig/saved.go", `case s.Empty() && err == nil`, `case false && err == nil`},
 		}, "coord/config"},
 		{"import-prunes-recipes", "an import deletes the nodes of a recipe", []edit{
-			{"internal/protocol/treefile/recipes.go", `c.Old != nil && c.New != nil && !c.ChangesData()`, `c.Old != nil && (c.New == nil || !c.ChangesData())`},
-		}, "internal/protocol/treefile"},
+			{"internal/treefile/recipes.go", `c.Old != nil && c.New != nil && !c.ChangesData()`, `c.Old != nil && (c.New == nil || !c.ChangesData())`},
+		}, "internal/treefile"},
 	}...)
 }

@@ -10,42 +10,42 @@ func init() {
 			{"internal/cluster/replica/raftlog/log.go", ` && l.firstCached() <= upTo`, ``},
 		}, "internal/cluster/replica/raftlog"},
 		{"speed-sleeps-with-input", "a reader ends although a message is in its buffer", []edit{
-			{"internal/front/ws/idle.go", `len(s.left)+s.in.Buffered() > 0`, `len(s.left) > 0`},
-		}, "internal/front/ws"},
+			{"api/ws/idle.go", `len(s.left)+s.in.Buffered() > 0`, `len(s.left) > 0`},
+		}, "api/ws"},
 		{"speed-closed-in-poller", "a connection that is closed while the poller handles its ping never ends", []edit{
-			{"internal/front/ws/idle.go", `!taken || !s.maySleepLocked()`, `!taken`},
-		}, "internal/front/ws"},
+			{"api/ws/idle.go", `!taken || !s.maySleepLocked()`, `!taken`},
+		}, "api/ws"},
 		{"speed-direct-no-sync", "Sync does nothing with direct I/O", []edit{
-			{"internal/cluster/vfs/append_linux.go", `func (a *appender) Close()`, `func (a *appender) Sync() error { return nil }
+			{"internal/base/vfs/append_linux.go", `func (a *appender) Close()`, `func (a *appender) Sync() error { return nil }
 				func (a *appender) Close()`},
-		}, "internal/cluster/vfs"},
+		}, "internal/base/vfs"},
 		{"speed-gc-chosen", "the pace of the garbage collector overrides GOMEMLIMIT", []edit{
-			{"internal/server/gcpace/gcpace.go", `os.Getenv("GOMEMLIMIT") != ""`, `false`},
-		}, "internal/server/gcpace"},
+			{"internal/limits/gcpace/gcpace.go", `os.Getenv("GOMEMLIMIT") != ""`, `false`},
+		}, "internal/limits/gcpace"},
 		{"speed-gc-once", "only the first garbage collection is noticed", []edit{
-			{"internal/server/gcpace/gcpace.go", `wait() // before sending`, `// before sending`},
-		}, "internal/server/gcpace"},
+			{"internal/limits/gcpace/gcpace.go", `wait() // before sending`, `// before sending`},
+		}, "internal/limits/gcpace"},
 		{"speed-shared-events", "the history overwrites events that a watch is reading", []edit{
 			{"watch/page.go", `h.wanted = true`, ``},
 		}, "watch"},
 		{"speed-relative-paths-early", "a member of the previous release gets a snapshot that it can't read", []edit{
-			{"internal/protocol/stateversion/stateversion.go", `RelativePaths = 6`, `RelativePaths = 5`},
+			{"internal/schema/stateversion/stateversion.go", `RelativePaths = 6`, `RelativePaths = 5`},
 		}, "fsm"},
 		{"speed-slash-in-name", "a path in a checkpoint can be written in two ways", []edit{
 			{"fsm/record.go", `l.path[dir+1:], '/') >= 0`, `l.path[dir+1:], '/') < -1`},
 		}, "fsm"},
 		{"speed-alone-waits", "a client that is alone has to wait for its rate of connections", []edit{
-			{"internal/front/frontend/pool.go", `len(p.held) > 1`, `len(p.held) > 0`},
-		}, "internal/front/frontend"},
+			{"internal/frontend/pool.go", `len(p.held) > 1`, `len(p.held) > 0`},
+		}, "internal/frontend"},
 		{"speed-one-sender", "a client that doesn't read delays the others", []edit{
-			{"internal/front/frontend/senders.go", "}\n\t\ts.startLocked()", `}`},
-		}, "internal/front/frontend"},
+			{"internal/frontend/senders.go", "}\n\t\ts.startLocked()", `}`},
+		}, "internal/frontend"},
 		{"speed-endless-patience", "a request for a contended lock waits for a tick", []edit{
 			{"internal/cluster/replica/inbox.go", `maxPatience, b.signal`, `time.Hour, b.signal`},
 		}, "internal/cluster/replica"},
 		{"speed-scrape-misses", "a scrape lacks the latest requests", []edit{
-			{"internal/front/metrics/buffer.go", `f.m.requestBuffer.flush()`, ``},
-		}, "internal/front/metrics"},
+			{"internal/frontend/metrics/buffer.go", `f.m.requestBuffer.flush()`, ``},
+		}, "internal/frontend/metrics"},
 		{"speed-pre-vote-lost", "an early pre-vote is lost, and the election waits for a tick", []edit{
 			{"internal/cluster/replica/core/election.go", `c.stepChecked(m.GetFrom(), m)`, ``},
 		}, "internal/cluster/replica/core"},
@@ -56,11 +56,11 @@ func init() {
 			{"internal/cluster/peer/outgoing.go", `s.buffer.Write(rest)`, ``},
 		}, "internal/cluster/peer"},
 		{"speed-two-lengths", "the fast path takes a request with two lengths", []edit{
-			{"internal/front/rest/fastpath/request.go", ` && len(r.Header) == n+1`, ``},
-		}, "internal/front/rest/fastpath"},
+			{"api/fastpath/request.go", ` && len(r.Header) == n+1`, ``},
+		}, "api/fastpath"},
 		{"speed-headers-stay", "a request has the credentials of the one before it", []edit{
-			{"internal/front/rest/fastpath/request.go", `clear(r.Header)`, ``},
-			{"internal/front/rest/fastpath/request.go", `len(r.Header) == n+1`, `len(r.Header) > n`},
-		}, "internal/front/rest/fastpath"},
+			{"api/fastpath/request.go", `clear(r.Header)`, ``},
+			{"api/fastpath/request.go", `len(r.Header) == n+1`, `len(r.Header) > n`},
+		}, "api/fastpath"},
 	}...)
 }

@@ -2,7 +2,7 @@ package planted
 
 // Bugs in the standby cluster.
 func init() {
-	const zkmove, follow = "internal/cluster/zkmove", "internal/cluster/zkmove/follow.go"
+	const zkmove, follow = "internal/zk/zkmove", "internal/zk/zkmove/follow.go"
 	bugs = append(bugs, []bug{
 		{"standby-old-attempt", "a report of a failed attempt counts for the next one", []edit{
 			{"fsm/standby.go", `x.Final == o.attempt`, `x.Final != 0`},
@@ -21,7 +21,7 @@ func init() {
 			{follow, "s.Attempt, true\n\t\tr.Running, err = f.Running()", `s.Attempt, true`},
 		}, zkmove},
 		{"standby-fence-lifted", "a follower removes the fence of the current attempt", []edit{
-			{"internal/cluster/zkmove/fence.go", `attempt == s.Attempt || `, ``},
+			{"internal/zk/zkmove/fence.go", `attempt == s.Attempt || `, ``},
 		}, zkmove},
 		{"standby-damage", "damage in the log of a stopped server is taken for its end", []edit{
 			{follow, `f.tail.read(stopped)`, `f.tail.read(false)`},
@@ -30,7 +30,7 @@ func init() {
 			{follow, ` || now.Sub(f.whole) > maxLag`, ``},
 		}, zkmove},
 		{"standby-observer-votes", "observers count as voters", []edit{
-			{"internal/cluster/zkmove/standby.go", `":observer|"`, `":nobody|"`},
+			{"internal/zk/zkmove/standby.go", `":observer|"`, `":nobody|"`},
 		}, zkmove},
 		{"standby-sessions-run-out", "the time of sessions passes during the standby", []edit{
 			{"internal/cluster/replica/core/keepalives.go", ` || l.c.machine.IsStandby()`, ``},

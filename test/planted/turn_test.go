@@ -2,9 +2,9 @@ package planted
 
 func init() {
 	const (
-		rule, facts    = "internal/cluster/turn/decide.go", "internal/cluster/turn/facts.go"
-		ledger, admin  = "internal/cluster/turn/ledger.go", "internal/cluster/member/firstadmin.go"
-		orders, drills = "internal/cluster/turn:TestAllOrders", "internal/cli:TestMayStop"
+		rule, facts    = "internal/cluster/maystop/decide.go", "internal/cluster/maystop/facts.go"
+		ledger, admin  = "internal/cluster/maystop/ledger.go", "internal/cluster/member/firstadmin.go"
+		orders, drills = "internal/cluster/maystop:TestAllOrders", "internal/cli:TestMayStop"
 	)
 	bugs = append(bugs, []bug{
 		{"turn-asking-unseen", "two members that ask at the same moment may both stop", []edit{

@@ -6,8 +6,8 @@ func init() {
 			{"internal/cli/valuefile/valuefile.go", `len(numbers) == 0 && len(sections) == 1`, `len(numbers) == 0`},
 		}, "internal/cli/valuefile:TestDocuments"},
 		{"import-prunes-partial", "an export with --limit deletes the other nodes", []edit{
-			{"internal/protocol/treefile/foreign.go", `f.partial = x.limited || keysOnly`, `f.partial = keysOnly`},
-		}, "internal/protocol/treefile:TestForeignLosses"},
+			{"internal/treefile/foreign.go", `f.partial = x.limited || keysOnly`, `f.partial = keysOnly`},
+		}, "internal/treefile:TestForeignLosses"},
 		{"election-retries-at-once", "a failed leader campaigns again without its pause", []edit{
 			{"coord/election/keep.go", `time.Now().Add(*e.c.Retry)`, `time.Now()`},
 		}, "coord/election:TestRetryAfter"},

@@ -8,16 +8,16 @@ var waitingBugs = []bug{
 		{"fsm/session.go", `s.request.exists() && why != ClosedByOwner`, `false`},
 	}, "fsm"},
 	{"request-session-not-opened", "a waiting request has no request session", []edit{
-		{"internal/front/handler/requestsession.go", `if !c.claim.wrote || !c.mayOpen() {`, `if c.claim.wrote || !c.mayOpen() {`},
+		{"api/handler/requestsession.go", `if !c.claim.wrote || !c.mayOpen() {`, `if c.claim.wrote || !c.mayOpen() {`},
 	}, "test/whole"},
 	{"request-session-not-kept", "a request loses its place at a healthy member", []edit{
-		{"internal/front/handler/requestsession.go", `b.KeepAliveLater(s.id, done, nil)`, `done(nil)`},
+		{"api/handler/requestsession.go", `b.KeepAliveLater(s.id, done, nil)`, `done(nil)`},
 	}, "test/whole"},
 	{"request-session-not-closed", "a place in a barrier that was granted after a wait is taken away 10 s later", []edit{
 		{"api/connsession.go", `err = x.Deliver()`, ``},
 	}, "api:TestCostOfHandover"},
 	{"request-session-close-unchecked", "a lock is granted although its request session may still expire", []edit{
-		{"internal/front/handler/requestsession.go", `k.lose(closed.Err)`, `_ = closed`},
+		{"api/handler/requestsession.go", `k.lose(closed.Err)`, `_ = closed`},
 	}, "api:TestUnconfirmedRequestSession"},
 	{"unsent-item-counts", "an item that nobody was sent costs an attempt", []edit{
 		{"fsm/claim.go", `m.uncountReceipt(n.path)`, `_ = n`},

@@ -22,7 +22,7 @@ func init() {
 			{"api/watch.go", `defer give()`, `_ = give`},
 		}, whole + "storm"},
 		{"whole-watch-not-returned", "a watch over WebSocket stays in its client's share", []edit{
-			{"internal/front/ws/watch.go", `c.s.frontend.Watches.GiveWith(c.who().Client, len(w.filter.Path))`, ``},
+			{"api/ws/watch.go", `c.s.frontend.Watches.GiveWith(c.who().Client, len(w.filter.Path))`, ``},
 		}, whole + "limit/watches"},
 		{"whole-key-ignored", "a write over HTTP is done again although it has an idempotency key", []edit{
 			{"api/headers.go", `if len(c.r.Header["Idempotency-Key"]) == 0 || !c.route.spec.Headers.HasKey() {`, `if s == "" || c.route.spec.Headers.HasKey() {`},
@@ -50,7 +50,7 @@ func init() {
 			{"internal/cluster/replica/driver.go", `if r.core.Writing() { // the commit index`, `if false { // the commit index`},
 		}, whole + "rare/refused-write"},
 		{"end-hold-any-node", "the end of a connection releases a newer node with the path that it has held", []edit{
-			{"internal/front/handler/claim.go", `(n.Stat != nil && n.Stat.Czxid == h.Created)`, `n.Stat != nil`},
+			{"api/handler/claim.go", `(n.Stat != nil && n.Stat.Czxid == h.Created)`, `n.Stat != nil`},
 		}, whole + "rare/node-taken-again"},
 	}...)
 }

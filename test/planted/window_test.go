@@ -13,7 +13,7 @@ func init() {
 			{"coord/request.go", `case noEffect:`, `case noEffect || true:`},
 		}, "coord"},
 		{"unknown-verb-hangs", "a request with an unknown verb gets a frame that the Go client ignores", []edit{
-			{"internal/front/ws/codec.go", `asReply: true`, `asReply: false`},
+			{"api/ws/codec.go", `asReply: true`, `asReply: false`},
 		}, "api"},
 		{"mirror-leaks-watch", "a follower leaves its watch open when it reads everything again", []edit{
 			{"internal/recipe/follow/mirror.go", `m.updates.Close()`, ``},

@@ -3,8 +3,8 @@ package sim
 import (
 	"errors"
 
+	"github.com/coord-kv/coord/internal/base/vfs"
 	"github.com/coord-kv/coord/internal/cluster/storage"
-	"github.com/coord-kv/coord/internal/cluster/vfs"
 )
 
 // disk is what remains of a member after its process has ended.

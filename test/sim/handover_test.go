@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/sick"
 	"github.com/coord-kv/coord/test/testenv"

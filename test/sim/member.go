@@ -13,7 +13,7 @@ import (
 	adapter "github.com/coord-kv/coord/internal/cluster/member"
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/storage"
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/check"
 	"github.com/coord-kv/coord/test/sick"

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/internal/health"
 	"github.com/coord-kv/coord/test/check"
 	"github.com/coord-kv/coord/test/workload"
 )

@@ -11,7 +11,7 @@ import (
 const (
 	changelogFile = "CHANGELOG.md"
 	chartFile     = "deploy/chart/Chart.yaml"
-	stateFile     = "internal/protocol/stateversion/stateversion.go"
+	stateFile     = "internal/schema/stateversion/stateversion.go"
 	supportFile   = "internal/protocol/support/support.go"
 	resolverFile  = "coord/discovery/grpcresolver/go.mod"
 	workspaceFile = "coord/discovery/grpcresolver/go.work"

@@ -13,7 +13,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/lock"
-	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/limits"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -38,7 +38,7 @@ func (x *team) send(request string, header ...string) error {
 	return x.call(ctx, nil, parts[0], parts[1], parts[2], header...)
 }
 
-func (x *team) use() *room.AccountUse {
+func (x *team) use() *limits.AccountUse {
 	var account spec.Account
 	answer, _ := x.members[0].Request("GET", "/v1/accounts/shop", "")
 	x.must("read the account", json.Unmarshal(answer, &account))
@@ -207,7 +207,7 @@ func TestHoldersAboveLimitsSurviveRestart(t *testing.T) {
 		x.members[0].start()
 		x.wait(time.Minute)
 
-		want := room.Gauge{Used: 5, Limit: 1}
+		want := limits.Gauge{Used: 5, Limit: 1}
 		if use := x.use(); use.Sessions != want || use.Connections != want {
 			t.Errorf("the use is %+v, want %+v for sessions and connections", use, want)
 		}

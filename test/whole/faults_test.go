@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/internal/base/vfs"
 	"github.com/coord-kv/coord/test/sick"
 	"github.com/coord-kv/coord/test/workload"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coord-kv/coord/internal/cluster/vfs"
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/base/vfs"
+	"github.com/coord-kv/coord/internal/health/condition"
 	"github.com/coord-kv/coord/test/sick"
 	"github.com/coord-kv/coord/test/workload"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/coord-kv/coord/coord/config"
 	"github.com/coord-kv/coord/coord/lock"
 	"github.com/coord-kv/coord/coord/queue"
-	"github.com/coord-kv/coord/internal/protocol/rulekey"
+	"github.com/coord-kv/coord/internal/schema/rulekey"
 	"github.com/coord-kv/coord/op"
 )
 

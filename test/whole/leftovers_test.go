@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
 )
 
 // expectNoLeftovers checks a healthy cluster whose clients have closed their connections. idle has the goroutines of a cluster that
@@ -89,7 +89,7 @@ func (m *machine) holdsNothing() error {
 var (
 	bubble       = regexp.MustCompile(`synctest bubble \d+[\],]`)
 	creator      = regexp.MustCompile(`(?m)^created by (\S+)`)
-	servesClient = regexp.MustCompile(`coord-kv/coord/(coord|api|internal/front|internal/recipe|watch)[./]`)
+	servesClient = regexp.MustCompile(`coord-kv/coord/(coord|api|internal/(frontend|zk|dns|history/undo|history/versions|recipe)|watch)[./]`)
 )
 
 // goroutines returns the stacks of the other goroutines in the caller's bubble.

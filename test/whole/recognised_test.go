@@ -8,10 +8,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/front/access"
-	"github.com/coord-kv/coord/internal/protocol/locknode"
-	"github.com/coord-kv/coord/internal/protocol/queuenode"
-	"github.com/coord-kv/coord/internal/protocol/treefile"
+	"github.com/coord-kv/coord/internal/frontend/access"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
 	"github.com/coord-kv/coord/internal/recipe/barrier"
 	"github.com/coord-kv/coord/internal/recipe/counter"
@@ -21,6 +18,9 @@ import (
 	"github.com/coord-kv/coord/internal/recipe/queue"
 	"github.com/coord-kv/coord/internal/recipe/recipetest"
 	"github.com/coord-kv/coord/internal/recipe/waitqueue"
+	"github.com/coord-kv/coord/internal/schema/locknode"
+	"github.com/coord-kv/coord/internal/schema/queuenode"
+	"github.com/coord-kv/coord/internal/treefile"
 	"github.com/coord-kv/coord/op"
 )
 

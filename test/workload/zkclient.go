@@ -11,8 +11,8 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/iolock"
 	"github.com/coord-kv/coord/internal/protocol/jute"
-	"github.com/coord-kv/coord/internal/protocol/locknode"
-	"github.com/coord-kv/coord/internal/protocol/zkclient"
+	"github.com/coord-kv/coord/internal/schema/locknode"
+	"github.com/coord-kv/coord/internal/zk/zkclient"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/check"
 )

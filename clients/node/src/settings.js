@@ -13,7 +13,7 @@ const LOCAL = /^(localhost|127(\.\d+){3}|0\.0\.0\.0|::1?)$/i;
 const TOKEN = /^coord-[\w-]{43}$/;
 const TOKEN_GRACE = 10_000; // for which calls wait for a refused token to be replaced
 
-// As in the Go package internal/protocol/outer.
+// As in the Go package internal/protocol/callerenv.
 const IDENTITY_VARIABLES = ["TOKEN", "TOKEN_FILE", "USER", "TLS_DIR", "CERT", "CERT_KEY"];
 const TRUST_VARIABLES = ["TLS_DIR", "CACERT"];
 
@@ -162,7 +162,7 @@ function checkTokenFile(token) {
   }
 }
 
-/** As CheckContext in the Go package internal/protocol/outer. */
+/** As CheckContext in the Go package internal/protocol/callerenv. */
 function checkContext() {
   const { env } = process;
   const changed = env.COORD_OUTER_DIGESTS?.split(",")[2] && !unchanged(2, ["CONTEXT"]);

@@ -16,9 +16,9 @@ import (
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cli/doctor"
 	"github.com/coord-kv/coord/internal/cluster/storage"
-	"github.com/coord-kv/coord/internal/protocol/condition"
-	"github.com/coord-kv/coord/internal/protocol/health"
-	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/health"
+	"github.com/coord-kv/coord/internal/health/condition"
+	"github.com/coord-kv/coord/internal/limits"
 	"github.com/coord-kv/coord/internal/server/config"
 	"github.com/coord-kv/coord/op"
 )
@@ -98,7 +98,7 @@ func examineVitals(ctx context.Context, g *command.Globals) (*doctor.Cluster, er
 	ctx, cancel := context.WithTimeout(ctx, g.Timeout)
 	defer cancel()
 	members, errs := make([]*doctor.Member, len(a.reports)), make([]error, len(a.reports))
-	accounts := make([]map[string]room.AccountUse, len(a.reports))
+	accounts := make([]map[string]limits.AccountUse, len(a.reports))
 	var wg sync.WaitGroup
 	for i, r := range a.reports {
 		wg.Go(func() {
@@ -108,12 +108,12 @@ func examineVitals(ctx context.Context, g *command.Globals) (*doctor.Cluster, er
 			} else if who, err := command.AskMember(ctx, g, r.Self().Endpoint, spec.WhoAmI, &spec.None{}); err != nil {
 				errs[i] = cmp.Or(errs[i], err)
 			} else if own := who.Account; own != nil {
-				accounts[i] = map[string]room.AccountUse{own.Name: own.Limits}
+				accounts[i] = map[string]limits.AccountUse{own.Name: own.Limits}
 			}
 		})
 	}
 	wg.Wait()
-	c := &doctor.Cluster{Skipped: map[string]string{}, Accounts: map[string]map[string]room.AccountUse{}, Now: time.Now()}
+	c := &doctor.Cluster{Skipped: map[string]string{}, Accounts: map[string]map[string]limits.AccountUse{}, Now: time.Now()}
 	for i, r := range a.reports {
 		c.Accounts[r.Self().Name] = accounts[i]
 		if m := r.Self(); errs[i] != nil {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/protocol/platform"
+	"github.com/coord-kv/coord/internal/health/platform"
 )
 
 // hungGrace is what the chart gives a container that has failed its liveness probe.

@@ -13,9 +13,9 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/cluster/turn"
+	"github.com/coord-kv/coord/internal/cluster/maystop"
+	"github.com/coord-kv/coord/internal/health"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
-	"github.com/coord-kv/coord/internal/protocol/health"
 )
 
 const (
@@ -110,13 +110,13 @@ func awaitTurn(ctx context.Context, a *command.Invocation, ask health.StopReques
 
 // afterRefusal returns the next step after a refusal.
 func afterRefusal(v *health.StopVerdict) string {
-	switch turn.Cause(v.Cause) {
-	case turn.LostFiles:
+	switch maystop.Cause(v.Cause) {
+	case maystop.LostFiles:
 		return "move the data directory back if it was moved, or else save the data with coord backup and see coord doctor; " +
 			"--force overrides this refusal, and can lose data"
-	case turn.Taken:
+	case maystop.Taken:
 		return "restart the member that has the turn, or wait for the turn to end; --force overrides this refusal, and can cost the majority"
-	case turn.NextStart:
+	case maystop.NextStart:
 		return "repair that, and ask again; --force overrides this refusal"
 	}
 	return "see coord status, and ask again; --force overrides this refusal, and can cost the majority"

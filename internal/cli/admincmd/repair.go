@@ -8,7 +8,7 @@ import (
 	"syscall"
 
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/protocol/platform"
+	"github.com/coord-kv/coord/internal/health/platform"
 )
 
 // repairCommand returns a line for the operator's shell. Clients choose paths and the names of locks, so every word is quoted as needed.

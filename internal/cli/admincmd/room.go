@@ -14,8 +14,8 @@ import (
 	"github.com/coord-kv/coord/internal/base/memory"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/base/units"
-	"github.com/coord-kv/coord/internal/protocol/budget"
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
+	"github.com/coord-kv/coord/internal/limits/budget"
 	"github.com/coord-kv/coord/internal/server/config"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/cluster/zkmove"
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
+	"github.com/coord-kv/coord/internal/zk/zkmove"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/internal/base/phrase"
-	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/internal/health"
 	"github.com/coord-kv/coord/internal/protocol/support"
 )
 

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/api/spec"
+	"github.com/coord-kv/coord/internal/base/manual"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/protocol/manual"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -20,7 +20,7 @@ const mib = 1 << 20
 
 const teamRate = 500
 
-// teamLimits is in the order of room.AccountUse.Gauges.
+// teamLimits is in the order of limits.AccountUse.Gauges.
 var teamLimits = [...]int64{1000, 16 * mib, 500, 2 * mib}
 
 type teamQuota struct {

@@ -14,7 +14,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cluster/backup"
-	"github.com/coord-kv/coord/internal/cluster/zkmove"
+	"github.com/coord-kv/coord/internal/zk/zkmove"
 )
 
 // exportFlags are the flags of coord zookeeper export.

@@ -21,9 +21,9 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/base/certs"
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/cluster/zkmove/host"
-	"github.com/coord-kv/coord/internal/cluster/zkmove/plan"
 	"github.com/coord-kv/coord/internal/server/config"
+	"github.com/coord-kv/coord/internal/zk/zkmove/host"
+	"github.com/coord-kv/coord/internal/zk/zkmove/plan"
 	"github.com/coord-kv/coord/op"
 )
 

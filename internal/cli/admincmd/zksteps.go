@@ -15,7 +15,7 @@ import (
 	"github.com/coord-kv/coord/internal/base/certs"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/cluster/zkmove"
+	"github.com/coord-kv/coord/internal/zk/zkmove"
 )
 
 // The commands in this file are for scripts.

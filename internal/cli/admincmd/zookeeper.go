@@ -16,13 +16,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/internal/base/certs"
+	"github.com/coord-kv/coord/internal/base/manual"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cluster/backup"
-	"github.com/coord-kv/coord/internal/cluster/zkmove"
-	"github.com/coord-kv/coord/internal/protocol/manual"
 	"github.com/coord-kv/coord/internal/server/config"
+	"github.com/coord-kv/coord/internal/zk/zkmove"
 )
 
 func newZooKeeper(g *command.Globals) *cobra.Command {

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/manual"
+	"github.com/coord-kv/coord/internal/base/manual"
 )
 
 // forwarded has the signals that are forwarded to the program.

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/internal/base/lazy"
+	"github.com/coord-kv/coord/internal/protocol/callerenv"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
-	"github.com/coord-kv/coord/internal/protocol/outer"
 )
 
 // An advised command may be pasted into another shell, as from the mail of cron, or after a switch
@@ -44,9 +44,9 @@ func (g *Globals) serviceFlags(typed bool) (flags []string) {
 	for _, name := range callerSettings {
 		value, from := *g.setting(name), g.from[name]
 		switch {
-		case name == "token" && from == byOuter, name == "token-file" && !outer.Lasting(value):
+		case name == "token" && from == byOuter, name == "token-file" && !callerenv.Lasting(value):
 			add("token-file", "TOKEN_FILE") // that file is gone; without the flag, a context could step in
-		case value == "", name == "password", name == "token", !outer.Lasting(value):
+		case value == "", name == "password", name == "token", !callerenv.Lasting(value):
 		case name == "user" && checkUser(value) != nil: // it has a password
 		case from == byContext && namesContext, from != byFlag && g.usesSocket():
 		case from == byVariable && name != "user": // cron's directory isn't the reader's

@@ -14,8 +14,8 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/certs"
 	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/protocol/callerenv"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
-	"github.com/coord-kv/coord/internal/protocol/outer"
 	"github.com/coord-kv/coord/internal/server/config"
 )
 
@@ -245,7 +245,7 @@ func (cx *aContext) readTokenFile(stdin io.Reader) error {
 	}
 
 	token, err := readToken(cx.TokenFile)
-	if !outer.Lasting(cx.TokenFile) {
+	if !callerenv.Lasting(cx.TokenFile) {
 		cx.Token, cx.TokenFile = token, ""
 	}
 	return err

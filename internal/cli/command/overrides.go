@@ -11,8 +11,8 @@ import (
 	"github.com/coord-kv/coord/internal/base/certs"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/base/userfile"
+	"github.com/coord-kv/coord/internal/protocol/callerenv"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
-	"github.com/coord-kv/coord/internal/protocol/outer"
 	"github.com/coord-kv/coord/internal/server/config"
 )
 
@@ -51,7 +51,7 @@ func (g *Globals) overrideVariables(cx aContext) (names []string) {
 		delete(g.from, "endpoints")
 		if !endpoint.Covers(cx.Endpoints, meant, secure) {
 			name := "COORD_ENDPOINTS"
-			if os.Getenv("COORD_ENDPOINTS") == os.Getenv(outer.Endpoints) {
+			if os.Getenv("COORD_ENDPOINTS") == os.Getenv(callerenv.Endpoints) {
 				name += " (from the outer command)"
 			}
 			names = append(names, name)
@@ -147,7 +147,7 @@ func variableDiffers(cx aContext, setting string) bool {
 		return value != cx.setting(setting)
 	case setting == "token":
 		return envToken() != cx.token()
-	case setting == "token-file" && cx.token() != "" && cx.token() == outer.ExportedFileToken():
+	case setting == "token-file" && cx.token() != "" && cx.token() == callerenv.ExportedFileToken():
 		return false
 	}
 

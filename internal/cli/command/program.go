@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/internal/cli/child"
-	"github.com/coord-kv/coord/internal/protocol/outer"
+	"github.com/coord-kv/coord/internal/protocol/callerenv"
 	"github.com/coord-kv/coord/internal/server/config"
 )
 
@@ -18,7 +18,7 @@ func (g *Globals) StartProgram(c child.Command) (*child.Process, error) {
 	if g.exportedFor() == forProgram {
 		g.leaveIdentity(variables)
 	} else if token := g.tokenWithoutFile(); token != "" {
-		c.Secrets = append(c.Secrets, child.Secret{Variable: outer.TokenFile, Data: []byte(token + "\n")})
+		c.Secrets = append(c.Secrets, child.Secret{Variable: callerenv.TokenFile, Data: []byte(token + "\n")})
 	}
 
 	var env []string
@@ -29,7 +29,7 @@ func (g *Globals) StartProgram(c child.Command) (*child.Process, error) {
 	}
 	slices.Sort(env)
 
-	c.Env = append(append(env, c.Env...), "COORD_ENDPOINTS="+g.sharedEndpoints(), outer.Endpoints+"="+g.sharedEndpoints())
+	c.Env = append(append(env, c.Env...), "COORD_ENDPOINTS="+g.sharedEndpoints(), callerenv.Endpoints+"="+g.sharedEndpoints())
 	c.Warn = g.Warn
 	return child.Start(c)
 }
@@ -51,19 +51,19 @@ func (g *Globals) StartHook(c child.Command) (*child.Process, error) {
 func (g *Globals) callerVariables() map[string]string {
 	files := g.tls.files.Resolved()
 	env := map[string]string{
-		outer.Context: "", outer.User: "", outer.TokenFile: "",
-		outer.CA: absolute(files.CA), outer.Cert: absolute(files.Cert), outer.Key: absolute(files.Key),
+		callerenv.Context: "", callerenv.User: "", callerenv.TokenFile: "",
+		callerenv.CA: absolute(files.CA), callerenv.Cert: absolute(files.Cert), callerenv.Key: absolute(files.Key),
 	}
 
 	fromElsewhere := func(name string) bool { return g.from[name] != byDefault && g.from[name] != byContext }
 	if g.inContext != nil && !slices.ContainsFunc([]string{"user", "token", "token-file"}, fromElsewhere) {
-		env[outer.Context] = g.context
+		env[callerenv.Context] = g.context
 	}
 	if g.from["password"] != byContext { // without that password, the user would be another identity
-		env[outer.User] = g.User
+		env[callerenv.User] = g.User
 	}
 	if g.sharesTokenFile() {
-		env[outer.TokenFile] = absolute(g.tokenFile)
+		env[callerenv.TokenFile] = absolute(g.tokenFile)
 	}
 
 	for _, name := range g.withheld {
@@ -74,8 +74,8 @@ func (g *Globals) callerVariables() map[string]string {
 	}
 
 	getenv := getenvWith(env)
-	env[outer.Digests] = outer.Digest(getenv, outer.IdentityVariables...) + "," +
-		outer.Digest(getenv, outer.TrustVariables...) + "," + outer.Digest(getenv, outer.ContextVariable)
+	env[callerenv.Digests] = callerenv.Digest(getenv, callerenv.IdentityVariables...) + "," +
+		callerenv.Digest(getenv, callerenv.TrustVariables...) + "," + callerenv.Digest(getenv, callerenv.ContextVariable)
 	return env
 }
 
@@ -91,7 +91,7 @@ func getenvWith(variables map[string]string) func(string) string {
 
 // sharesTokenFile reports whether the token has a file that another process can read again.
 func (g *Globals) sharesTokenFile() bool {
-	return g.tokenFile != "" && g.newToken != nil && outer.Lasting(g.tokenFile)
+	return g.tokenFile != "" && g.newToken != nil && callerenv.Lasting(g.tokenFile)
 }
 
 // tokenWithoutFile returns the token if a program can get it neither from a file nor from its

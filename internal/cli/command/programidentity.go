@@ -8,8 +8,8 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/certs"
 	"github.com/coord-kv/coord/internal/base/userfile"
+	"github.com/coord-kv/coord/internal/protocol/callerenv"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
-	"github.com/coord-kv/coord/internal/protocol/outer"
 )
 
 // A command line may name other credentials than the variables. The variables are then either the
@@ -25,7 +25,7 @@ func exportedIdentity() identity {
 		return p
 	}
 	cert := certs.ClientFiles{Dir: path("COORD_TLS_DIR"), Cert: path("COORD_CERT")}.Resolved().Cert
-	token := cmp.Or(envToken(), outer.ExportedFileToken(), path("COORD_TOKEN_FILE")) // a path equals no token
+	token := cmp.Or(envToken(), callerenv.ExportedFileToken(), path("COORD_TOKEN_FILE")) // a path equals no token
 	return identity{os.Getenv("COORD_USER"), token, absolute(cert)}
 }
 
@@ -87,10 +87,10 @@ func (g *Globals) CheckProgramCaller() error {
 // leaveIdentity takes this command's credentials out of variables. Those of an outer command stay
 // if they apply, because the user's variables may be those of another cluster than that command's.
 func (g *Globals) leaveIdentity(variables map[string]string) {
-	_, sameCluster := outer.For(g.Endpoints, g.hasTLS(), false)
-	for _, name := range []string{outer.Context, outer.User, outer.TokenFile, outer.Cert, outer.Key} {
+	_, sameCluster := callerenv.For(g.Endpoints, g.hasTLS(), false)
+	for _, name := range []string{callerenv.Context, callerenv.User, callerenv.TokenFile, callerenv.Cert, callerenv.Key} {
 		variables[name] = ""
-		if sameCluster && outer.InheritsIdentity() {
+		if sameCluster && callerenv.InheritsIdentity() {
 			variables[name] = os.Getenv(name)
 		}
 	}

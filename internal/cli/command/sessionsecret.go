@@ -9,8 +9,8 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/protocol/callerenv"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
-	"github.com/coord-kv/coord/internal/protocol/outer"
 	"github.com/coord-kv/coord/internal/protocol/support"
 	"github.com/coord-kv/coord/internal/recipe"
 )
@@ -48,7 +48,7 @@ type secretOrigin struct {
 const originVariable = "COORD_SESSION_ORIGIN"
 
 func secretDigest(secret string) string {
-	return outer.Digest(func(string) string { return secret }, "COORD_SESSION_SECRET")
+	return callerenv.Digest(func(string) string { return secret }, "COORD_SESSION_SECRET")
 }
 
 // ExportSecret prints the lines that give a shell a secret, which belongs to the cluster of answer.

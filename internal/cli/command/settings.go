@@ -13,8 +13,8 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/certs"
 	"github.com/coord-kv/coord/internal/base/phrase"
+	"github.com/coord-kv/coord/internal/protocol/callerenv"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
-	"github.com/coord-kv/coord/internal/protocol/outer"
 	"github.com/coord-kv/coord/internal/server/config"
 )
 
@@ -90,7 +90,7 @@ func (g *Globals) readSettings(c *cobra.Command) error {
 		g.token, g.tokenFile = "", ""
 		g.newToken = nil
 	} else if g.from["token"] == byVariable {
-		if err := outer.CheckTokenVariables(); err != nil {
+		if err := callerenv.CheckTokenVariables(); err != nil {
 			return &Error{Code: ExitUsage, Err: errors.New("it is unclear which token is meant"), Why: err.Error(), Next: "or choose one with --token-file"}
 		}
 	}
@@ -134,7 +134,7 @@ func (g *Globals) forget(name string) {
 
 // readContext applies the context of the command, or else the settings of an outer command.
 func (g *Globals) readContext() error {
-	chosen := g.from["context"] == byVariable && outer.ChoseContext()
+	chosen := g.from["context"] == byVariable && callerenv.ChoseContext()
 	if chosen && g.from["endpoints"] == byVariable {
 		delete(g.from, "endpoints")
 	}
@@ -162,7 +162,7 @@ func (g *Globals) readContext() error {
 		return noContext(g.context, ExitUsage)
 	} else if known {
 		// A program's context wins over what it has only inherited for another cluster.
-		leaves := chosen && outer.InheritsIdentity() && !endpoint.Overlap(cx.Endpoints, exportedEndpoints(), cx.hasTLS())
+		leaves := chosen && callerenv.InheritsIdentity() && !endpoint.Overlap(cx.Endpoints, exportedEndpoints(), cx.hasTLS())
 		g.contextDecides = g.from["context"] == byFlag || leaves
 		if err := g.checkContextVariable(cx); err != nil {
 			return err
@@ -230,7 +230,7 @@ func (g *Globals) takeCredentials(cx aContext) {
 // endpoints and an account with more rights.
 func (g *Globals) applyOuter(all *contexts) bool {
 	typed := func(name string) bool { return g.from[name] == byFlag }
-	caller, ok := outer.For(g.Endpoints, g.hasTLS(), slices.ContainsFunc(identitySettings, typed))
+	caller, ok := callerenv.For(g.Endpoints, g.hasTLS(), slices.ContainsFunc(identitySettings, typed))
 	if !ok {
 		return false
 	}
@@ -269,7 +269,7 @@ func (g *Globals) applyOuter(all *contexts) bool {
 	}
 
 	// Another user has contexts of their own, and the command's context has no more rights than it.
-	sameContext := all.Current != "" && all.Current == os.Getenv(outer.Context) && g.from["context"] == byDefault
+	sameContext := all.Current != "" && all.Current == os.Getenv(callerenv.Context) && g.from["context"] == byDefault
 	return !caller.Denied && !sameContext
 }
 

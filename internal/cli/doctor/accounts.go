@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/coord-kv/coord/internal/protocol/condition"
-	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/internal/health"
+	"github.com/coord-kv/coord/internal/health/condition"
 )
 
 // accountLimits has a finding for each limit that is near, with the use of the busiest member.

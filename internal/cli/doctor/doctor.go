@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/condition"
-	"github.com/coord-kv/coord/internal/protocol/health"
-	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/health"
+	"github.com/coord-kv/coord/internal/health/condition"
+	"github.com/coord-kv/coord/internal/limits"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -26,7 +26,7 @@ type Cluster struct {
 	Denied  bool              // one of these reasons is that the caller is no administrator
 	Now     time.Time
 
-	Accounts map[string]map[string]room.AccountUse // by member and account; a team has only its own
+	Accounts map[string]map[string]limits.AccountUse // by member and account; a team has only its own
 
 	known []health.Finding // those of Health, with what the checks have added
 }

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/coord-kv/coord/internal/base/manual"
 	"github.com/coord-kv/coord/internal/base/phrase"
-	"github.com/coord-kv/coord/internal/protocol/condition"
-	"github.com/coord-kv/coord/internal/protocol/health"
-	"github.com/coord-kv/coord/internal/protocol/manual"
-	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/health"
+	"github.com/coord-kv/coord/internal/health/condition"
+	"github.com/coord-kv/coord/internal/limits"
 )
 
 // nearRetryLimit is also the threshold of the alert CoordRetryLimitNear.
@@ -17,7 +17,7 @@ const nearRetryLimit = 0.8
 
 func retryLimits(c *Cluster) (all []health.Finding) {
 	m := c.newest()
-	report := func(severity string, u room.ClientUse, problem string) {
+	report := func(severity string, u limits.ClientUse, problem string) {
 		who := cmp.Or(u.Client, "a client")
 		advice := "send the keys in a lease that is replaced often"
 		if u.Session != 0 {

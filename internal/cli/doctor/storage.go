@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/condition"
-	"github.com/coord-kv/coord/internal/protocol/health"
-	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/health"
+	"github.com/coord-kv/coord/internal/health/condition"
+	"github.com/coord-kv/coord/internal/limits"
 )
 
 const (
@@ -67,7 +67,7 @@ func memory(c *Cluster) []health.Finding {
 	if path := c.newest().Largest; path != "" {
 		find = step("most of the data is in "+path+"; if it is a backlog, start its workers; otherwise delete what isn't needed", "coord", "ls", path)
 	} else if kept := c.newest().Retries.Bytes.Used; kept > s.MemoryUsed/20 {
-		find = step("the responses that are stored for retries take up to "+size(kept)+" for a client; "+room.ExpireResponses+
+		find = step("the responses that are stored for retries take up to "+size(kept)+" for a client; "+limits.ExpireResponses+
 			"; coord accounts set NAME --results SIZE limits those of an account", "coord", "limits")
 	}
 	describe := func(f *health.Finding) {

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/coord-kv/coord/internal/protocol/condition"
-	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/internal/health"
+	"github.com/coord-kv/coord/internal/health/condition"
 )
 
 func lockSchemes(c *Cluster) (all []health.Finding) {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/protocol/encode"
+	"github.com/coord-kv/coord/internal/protocol/opjson"
 )
 
 // changeList prints the changes of an import or an undo as they come, because there can be millions.
@@ -32,7 +32,7 @@ func (l *changeList) add(c *spec.UndoChange) {
 		if l.begun {
 			text = bytes.NewBufferString(",")
 		}
-		text.Write(encode.Marshal(c))
+		text.Write(opjson.Marshal(c))
 		out.Write(bytes.TrimSuffix(text.Bytes(), []byte("\n")))
 	case l.a.Output == "raw":
 		out.Line("%s", c.Path)

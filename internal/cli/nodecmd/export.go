@@ -13,10 +13,10 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/manual"
 	"github.com/coord-kv/coord/internal/base/userfile"
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/protocol/manual"
-	"github.com/coord-kv/coord/internal/protocol/treefile"
+	"github.com/coord-kv/coord/internal/treefile"
 )
 
 func newExport(g *command.Globals) *cobra.Command {

@@ -11,8 +11,8 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/base/units"
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/protocol/room"
-	"github.com/coord-kv/coord/internal/protocol/rulekey"
+	"github.com/coord-kv/coord/internal/limits"
+	"github.com/coord-kv/coord/internal/schema/rulekey"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -50,7 +50,7 @@ func showQuotas(a *command.Invocation, answer *coord.Answer, list ...spec.QuotaU
 	}
 	rows := [][]string{{"PATH", "NODES", "SOFT", "HARD", "BYTES", "SOFT", "HARD", "STATE"}}
 	for _, q := range list {
-		state := room.StateOf(op.Quota(q.Quota), q.Nodes, q.Bytes).String()
+		state := limits.StateOf(op.Quota(q.Quota), q.Nodes, q.Bytes).String()
 		if q.Prefix { // at the end, because scripts split a line at its spaces
 			state += " (prefix)"
 		}

@@ -11,9 +11,9 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/base/datafile"
+	"github.com/coord-kv/coord/internal/base/manual"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/protocol/manual"
 )
 
 func newTxn(g *command.Globals) *cobra.Command {

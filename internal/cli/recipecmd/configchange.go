@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/protocol/treefile"
+	"github.com/coord-kv/coord/internal/treefile"
 )
 
 // valueChange shows the change of a value for diff, history and watch. nil means no value.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/cli/command"
-	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/internal/recipe/once"
+	"github.com/coord-kv/coord/internal/schema/recipenode"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/cluster/storage"
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
 	"github.com/coord-kv/coord/internal/server"
 	"github.com/coord-kv/coord/internal/server/config"
 	"github.com/coord-kv/coord/op"

@@ -17,8 +17,8 @@ import (
 	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/base/userfile"
-	"github.com/coord-kv/coord/internal/protocol/treefile"
 	"github.com/coord-kv/coord/internal/recipe/appconfig"
+	"github.com/coord-kv/coord/internal/treefile"
 )
 
 // Formats are the names of the formats.

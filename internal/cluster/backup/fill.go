@@ -5,7 +5,7 @@ import (
 	"io"
 	"sync"
 
-	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/internal/base/vfs"
 )
 
 // pieceBytes is how much is synced at a time. The log of a member may have to wait for all unwritten data of its file system.

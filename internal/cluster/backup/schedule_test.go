@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/cluster/vfs"
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/base/vfs"
+	"github.com/coord-kv/coord/internal/health/condition"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
+	"github.com/coord-kv/coord/internal/base/manual"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/replica"
-	"github.com/coord-kv/coord/internal/protocol/manual"
 	"github.com/coord-kv/coord/op"
 )
 

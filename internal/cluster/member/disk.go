@@ -15,10 +15,10 @@ import (
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/iolock"
 	"github.com/coord-kv/coord/internal/base/phrase"
-	"github.com/coord-kv/coord/internal/cluster/journal"
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/replica/raftlog"
 	"github.com/coord-kv/coord/internal/cluster/storage"
+	"github.com/coord-kv/coord/internal/history/journal"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/cluster/journal"
-	"github.com/coord-kv/coord/internal/protocol/condition"
-	"github.com/coord-kv/coord/internal/protocol/history"
+	"github.com/coord-kv/coord/internal/health/condition"
+	"github.com/coord-kv/coord/internal/history"
+	"github.com/coord-kv/coord/internal/history/journal"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/cluster/peer"
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
 )
 
 // checkList compares the configured list with the cluster in the directory. They differ while members are added or

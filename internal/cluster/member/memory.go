@@ -1,6 +1,6 @@
 package member
 
-import "github.com/coord-kv/coord/internal/protocol/budget"
+import "github.com/coord-kv/coord/internal/limits/budget"
 
 // SetMemoryUse takes a measurement of the process, and what its clients count as. It doesn't block.
 func (m *Member) SetMemoryUse(used, clients int64, p budget.Pressure) {

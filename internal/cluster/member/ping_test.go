@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/internal/base/vfs"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/base/phrase"
-	"github.com/coord-kv/coord/internal/protocol/condition"
-	"github.com/coord-kv/coord/internal/protocol/room"
-	"github.com/coord-kv/coord/internal/protocol/rulekey"
+	"github.com/coord-kv/coord/internal/health/condition"
+	"github.com/coord-kv/coord/internal/limits"
+	"github.com/coord-kv/coord/internal/schema/rulekey"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -45,10 +45,10 @@ func (m *Member) checkQuotas(v *fsm.View) {
 		if u.OverSoft() {
 			soft = append(soft, u.Path)
 		}
-		switch room.StateOf(u.Quota, u.Nodes, u.Bytes) {
-		case room.NearlyFull:
+		switch limits.StateOf(u.Quota, u.Nodes, u.Bytes) {
+		case limits.NearlyFull:
 			near = append(near, u.Path)
-		case room.Full, room.AboveHard:
+		case limits.Full, limits.AboveHard:
 			full = append(full, u.Path)
 		}
 	}

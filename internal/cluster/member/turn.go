@@ -8,13 +8,13 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
-	"github.com/coord-kv/coord/internal/cluster/turn"
-	"github.com/coord-kv/coord/internal/protocol/condition"
-	"github.com/coord-kv/coord/internal/protocol/health"
+	"github.com/coord-kv/coord/internal/cluster/maystop"
+	"github.com/coord-kv/coord/internal/health"
+	"github.com/coord-kv/coord/internal/health/condition"
 	"github.com/coord-kv/coord/op"
 )
 
-// turns collects the facts by which package turn decides whether this member may stop. turnframes.go talks to the other members.
+// turns collects the facts by which package maystop decides whether this member may stop. turnframes.go talks to the other members.
 type turns struct {
 	rounds    singleflight.Group // calls that overlap share one question
 	questions questions[turnReply]
@@ -22,7 +22,7 @@ type turns struct {
 
 	// The core takes mu, so its holder must not wait for the core. The times are those of Member.uptime.
 	mu        sync.Mutex
-	ledger    turn.Ledger
+	ledger    maystop.Ledger
 	listeners []uint64      // members that this one has contact with
 	readyAt   time.Duration // when Status last saw this member ready
 	logged    string        // the reason of the last verdict in the log
@@ -38,16 +38,16 @@ const (
 
 func (m *Member) now() time.Duration { return m.uptime.At(time.Now()) }
 
-// MayStop says whether this member can stop now without harm; see package turn. It takes at most a little more than turn.Reach.
+// MayStop says whether this member can stop now without harm; see package maystop. It takes at most a little more than maystop.Reach.
 func (m *Member) MayStop(ask health.StopRequest) health.StopVerdict {
-	t, call := &m.turns, turn.Call{Force: ask.Force, Hook: ask.PreStop}
+	t, call := &m.turns, maystop.Call{Force: ask.Force, Hook: ask.PreStop}
 	t.mu.Lock()
 	t.ledger.Begin(call, m.now())
 	t.mu.Unlock()
 
 	// A call may join a question that is already on its way, because the claim has been held ever since.
 	shared, _, _ := t.rounds.Do("", func() (any, error) { return m.collectFacts(), nil })
-	facts := shared.(turn.Facts)
+	facts := shared.(maystop.Facts)
 	facts.Others, facts.Faults = slices.Clone(facts.Others), m.faults()
 
 	t.mu.Lock()
@@ -66,7 +66,7 @@ func (m *Member) MayStop(ask health.StopRequest) health.StopVerdict {
 
 	switch { // nobody sees the output of a preStop hook
 	case !news:
-	case verdict.Cause == turn.Forced:
+	case verdict.Cause == maystop.Forced:
 		m.log.Warn("this member may stop", "reason", v.Reason)
 	case v.MayStop:
 		m.log.Info("this member may stop", "reason", v.Reason)
@@ -77,12 +77,12 @@ func (m *Member) MayStop(ask health.StopRequest) health.StopVerdict {
 }
 
 // collectFacts asks the other members. This member must have claimed the turn.
-func (m *Member) collectFacts() turn.Facts {
+func (m *Member) collectFacts() maystop.Facts {
 	self, s := m.report()
 	reports := m.askOthers(&s, self)
-	f := turn.Facts{ID: m.id, Name: m.cfg.Name, Self: *self, Removed: m.removed.Load(), Outside: m.intro.Load().Fresh}
+	f := maystop.Facts{ID: m.id, Name: m.cfg.Name, Self: *self, Removed: m.removed.Load(), Outside: m.intro.Load().Fresh}
 	for _, id := range m.peerIDs() {
-		f.Others = append(f.Others, turn.Peer{ID: id, Name: m.nameOf(id), Report: reports[id]})
+		f.Others = append(f.Others, maystop.Peer{ID: id, Name: m.nameOf(id), Report: reports[id]})
 	}
 	return f
 }
@@ -101,40 +101,40 @@ func (m *Member) peerIDs() (ids []uint64) {
 }
 
 // faults returns why this member couldn't start again, the gravest reason first.
-func (m *Member) faults() []turn.Obstacle {
-	var files, others []turn.Obstacle
+func (m *Member) faults() []maystop.Obstacle {
+	var files, others []maystop.Obstacle
 	for _, c := range m.conditions.Current() {
 		switch {
 		case c.Kind == condition.DirectoryMoved, c.Kind == condition.NextStart && c.Subject == condition.LostFiles:
-			files = []turn.Obstacle{{Cause: turn.LostFiles, Detail: c.Cause}} // both usually have the same cause
+			files = []maystop.Obstacle{{Cause: maystop.LostFiles, Detail: c.Cause}} // both usually have the same cause
 		case c.Kind == condition.NextStart:
-			others = append(others, turn.Obstacle{Cause: turn.NextStart, Detail: c.Subject + ": " + c.Cause})
+			others = append(others, maystop.Obstacle{Cause: maystop.NextStart, Detail: c.Subject + ": " + c.Cause})
 		}
 	}
 	return append(files, others...)
 }
 
 // report describes this member, and also returns the status that it is made from.
-func (m *Member) report() (*turn.Report, op.Status) {
+func (m *Member) report() (*maystop.Report, op.Status) {
 	// Changing comes first: a change that is applied between the two looks then shows in the voters.
 	changing, err := m.changingMembers()
 	s := m.Status()
-	r := &turn.Report{Ready: s.Ready, Reason: s.Reason, Changing: changing}
+	r := &maystop.Report{Ready: s.Ready, Reason: s.Reason, Changing: changing}
 	if err != nil && s.Ready {
 		r.Ready, r.Reason = false, "this member is too busy to respond"
 	}
-	r.Intact = !slices.ContainsFunc(m.faults(), func(x turn.Obstacle) bool { return x.Cause == turn.LostFiles })
+	r.Intact = !slices.ContainsFunc(m.faults(), func(x maystop.Obstacle) bool { return x.Cause == maystop.LostFiles })
 	for _, x := range s.Plan.Members {
 		if x.Role != op.Voter {
 			continue
 		}
-		v := turn.Voter{ID: x.ID, Name: x.Name, Presence: m.presence(x.ID)}
+		v := maystop.Voter{ID: x.ID, Name: x.Name, Presence: m.presence(x.ID)}
 		switch {
 		case x.ID == m.id:
 		case !x.Up:
-			v.Presence = turn.Down
-		case x.Behind > turn.MaxLag:
-			v.Presence = turn.Behind
+			v.Presence = maystop.Down
+		case x.Behind > maystop.MaxLag:
+			v.Presence = maystop.Behind
 		}
 		r.Voters = append(r.Voters, v)
 	}
@@ -155,18 +155,18 @@ func (m *Member) changingMembers() (bool, error) {
 }
 
 // ownNotice returns this member's notice. The caller must hold turns.mu.
-func (m *Member) ownNotice() turn.Notice {
+func (m *Member) ownNotice() maystop.Notice {
 	self := m.membership().ByID(m.id)
 	return m.turns.ledger.Notice(self != nil && self.Role == op.Learner && self.Target != op.Voter, m.now())
 }
 
 // presence says whether a member that is up can be counted on.
-func (m *Member) presence(id uint64) turn.Presence {
+func (m *Member) presence(id uint64) maystop.Presence {
 	t := &m.turns
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if id == m.id {
-		return turn.Note{Notice: m.ownNotice(), Current: true}.Presence()
+		return maystop.Note{Notice: m.ownNotice(), Current: true}.Presence()
 	}
 	return t.ledger.Note(id, m.now()).Presence()
 }
@@ -174,9 +174,9 @@ func (m *Member) presence(id uint64) turn.Presence {
 // awaited is core.Config.Awaited.
 func (m *Member) awaited(id uint64) string {
 	switch m.presence(id) {
-	case turn.Leaving:
+	case maystop.Leaving:
 		return "restart, or its turn to stop to end"
-	case turn.Unconfirmed:
+	case maystop.Unconfirmed:
 		return "confirm that it stays"
 	}
 	return ""

@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/base/wakeup"
+	"github.com/coord-kv/coord/internal/cluster/maystop"
 	"github.com/coord-kv/coord/internal/cluster/peer"
 	"github.com/coord-kv/coord/internal/cluster/replica"
 	"github.com/coord-kv/coord/internal/cluster/replica/core"
-	"github.com/coord-kv/coord/internal/cluster/turn"
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/op/wire"
 )
@@ -22,7 +22,7 @@ type turnAsker struct {
 // turnReply is the response of another member.
 type turnReply struct {
 	member uint64
-	report *turn.Report
+	report *maystop.Report
 }
 
 // noticesCurrent is the number of intervals for which a notice is current.
@@ -65,18 +65,18 @@ func (m *Member) announce(question uint64) {
 }
 
 // askOthers returns the reports that arrive in time, by member. Reports of learners decide nothing, so it doesn't wait for them.
-func (m *Member) askOthers(s *op.Status, self *turn.Report) map[uint64]*turn.Report {
+func (m *Member) askOthers(s *op.Status, self *maystop.Report) map[uint64]*maystop.Report {
 	question, replies := m.turns.questions.begin(m.boot)
 	defer m.turns.questions.end(question)
 	m.announceTo(s, question)
 	awaited := map[uint64]bool{}
 	for _, x := range self.Voters {
-		if x.ID != m.id && (x.Presence != turn.Down || m.reachesDespiteSuspension(x.ID)) {
+		if x.ID != m.id && (x.Presence != maystop.Down || m.reachesDespiteSuspension(x.ID)) {
 			awaited[x.ID] = true
 		}
 	}
-	reports := map[uint64]*turn.Report{}
-	for timeout := time.After(turn.Reach); len(awaited) > 0; {
+	reports := map[uint64]*maystop.Report{}
+	for timeout := time.After(maystop.Reach); len(awaited) > 0; {
 		select {
 		case r := <-replies:
 			reports[r.member] = r.report
@@ -92,12 +92,12 @@ func (m *Member) askOthers(s *op.Status, self *turn.Report) map[uint64]*turn.Rep
 func (m *Member) receiveTurn(from uint64, f peer.Frame) {
 	r := wire.NewReader(f.Payload)
 	question := r.Uint()
-	reply, notice := turnReply{member: from}, turn.Notice{}
+	reply, notice := turnReply{member: from}, maystop.Notice{}
 	switch f.Kind {
 	case core.FrameStopNotice:
-		notice = turn.DecodeNotice(r)
+		notice = maystop.DecodeNotice(r)
 	case core.FrameStopReport:
-		reply.report = turn.DecodeReport(r)
+		reply.report = maystop.DecodeReport(r)
 	}
 	if err := r.Done(); err != nil {
 		m.conditions.Raise(condition.InvalidMessage, "", "couldn't decode its message about a stop: "+err.Error(), "peer", from)
@@ -113,7 +113,7 @@ func (m *Member) receiveTurn(from uint64, f peer.Frame) {
 	}
 }
 
-func (m *Member) recordNotice(from uint64, n turn.Notice) {
+func (m *Member) recordNotice(from uint64, n maystop.Notice) {
 	m.turns.mu.Lock()
 	defer m.turns.mu.Unlock()
 	m.turns.ledger.Record(from, n, m.now())

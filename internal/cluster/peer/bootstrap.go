@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/base/wakeup"
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
 )
 
 // BootstrapConfig describes the first start of a member. Name, ID, Members and Announce are required.

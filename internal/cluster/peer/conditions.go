@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/base/wakeup"
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
 )
 
 // olderCopy is in the errors of peer.outdated, in all releases. A refusal carries nothing but its text.

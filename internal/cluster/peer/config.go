@@ -9,7 +9,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
 )
 
 // Identity identifies a member. It is part of every handshake. No number may be 0 once the cluster exists.

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/manual"
+	"github.com/coord-kv/coord/internal/base/manual"
 )
 
 // connect opens a connection to the peer for one role and makes the handshake. The connection is closed when ctx ends,

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/base/wakeup"
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
 )
 
 // A link can be half broken. With a wrong MTU, small packets arrive and large ones don't. TCP then repeats its first large

@@ -14,7 +14,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/iolock"
 	"github.com/coord-kv/coord/internal/base/wakeup"
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
 )
 
 // peer is another member.

@@ -2,7 +2,7 @@ package replica
 
 import (
 	"github.com/coord-kv/coord/internal/cluster/replica/core"
-	"github.com/coord-kv/coord/internal/protocol/budget"
+	"github.com/coord-kv/coord/internal/limits/budget"
 )
 
 // SetMemoryUse takes a measurement of the process. It doesn't block, so that a busy core can't delay what else has to give way.

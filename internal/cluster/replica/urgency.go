@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/cluster/replica/core"
-	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/internal/schema/locknode"
 	"github.com/coord-kv/coord/op"
 )
 

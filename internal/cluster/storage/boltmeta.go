@@ -8,7 +8,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/internal/base/vfs"
 )
 
 // bbolt has two meta pages, which it writes in turn, and opens the newer one that is intact. If that one is damaged,

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/internal/base/vfs"
 	"github.com/coord-kv/coord/test/testenv"
 )
 

@@ -13,8 +13,8 @@ import (
 	"syscall"
 
 	"github.com/coord-kv/coord/internal/base/lazy"
-	"github.com/coord-kv/coord/internal/cluster/vfs"
-	"github.com/coord-kv/coord/internal/protocol/platform"
+	"github.com/coord-kv/coord/internal/base/vfs"
+	"github.com/coord-kv/coord/internal/health/platform"
 )
 
 // File names in a data directory.

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/coord-kv/coord/internal/base/vfs"
 	"github.com/coord-kv/coord/internal/base/wakeup"
-	"github.com/coord-kv/coord/internal/cluster/vfs"
 )
 
 // faults is the one place to which all parts of a store report a problem with a file. They repair nothing themselves: Store.Repair

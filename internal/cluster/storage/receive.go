@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/internal/base/vfs"
 )
 
 // Incoming is a checkpoint that is being received from another member. Only one goroutine at a time may use it. A

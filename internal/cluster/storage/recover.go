@@ -13,8 +13,8 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"github.com/coord-kv/coord/internal/cluster/vfs"
-	"github.com/coord-kv/coord/internal/protocol/manual"
+	"github.com/coord-kv/coord/internal/base/manual"
+	"github.com/coord-kv/coord/internal/base/vfs"
 )
 
 // Recovered is the content of a data directory when it was opened. The caller may keep it.

@@ -10,7 +10,7 @@ import (
 	"path"
 	"slices"
 
-	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/internal/base/vfs"
 )
 
 // Loss is what Repair couldn't repair.

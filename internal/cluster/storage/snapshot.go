@@ -8,7 +8,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/internal/base/vfs"
 )
 
 // ErrNoCheckpoint is the error if there is no checkpoint yet.

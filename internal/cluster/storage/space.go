@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"math"
 
-	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/internal/base/vfs"
 )
 
 // Free returns the number of bytes that can still be written to the directory's file system, without the reserved ones.

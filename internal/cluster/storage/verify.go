@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/coord-kv/coord/internal/cluster/vfs"
+	"github.com/coord-kv/coord/internal/base/vfs"
 )
 
 // Verify reads everything that the next start would read, and reports damage for Repair. It doesn't delay writes. pace is called with

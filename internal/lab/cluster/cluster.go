@@ -11,8 +11,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/coord-kv/coord/internal/base/vfs"
 	"github.com/coord-kv/coord/internal/cluster/storage"
-	"github.com/coord-kv/coord/internal/cluster/vfs"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coord-kv/coord/internal/protocol/manual"
+	"github.com/coord-kv/coord/internal/base/manual"
 	"github.com/coord-kv/coord/op"
 )
 

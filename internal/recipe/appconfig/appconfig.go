@@ -36,9 +36,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/coord-kv/coord/internal/protocol/encode"
-	"github.com/coord-kv/coord/internal/protocol/recipenode"
+	"github.com/coord-kv/coord/internal/protocol/opjson"
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/schema/recipenode"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )
@@ -125,7 +125,7 @@ func versionOf(data []byte, s *op.Stat) Version {
 	return v
 }
 
-func marshal(v any) []byte { return bytes.TrimRight(encode.Marshal(v), "\n") }
+func marshal(v any) []byte { return bytes.TrimRight(opjson.Marshal(v), "\n") }
 
 // CheckApp returns a bad_path error unless app is one path segment of up to 255 bytes that doesn't begin with a dot.
 func CheckApp(app string) error { return checkName(app) }

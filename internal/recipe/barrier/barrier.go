@@ -11,9 +11,9 @@ package barrier
 import (
 	"context"
 
-	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/follow"
+	"github.com/coord-kv/coord/internal/schema/recipenode"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )

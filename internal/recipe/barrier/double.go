@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"sync/atomic"
 
-	"github.com/coord-kv/coord/internal/protocol/recipenode"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/follow"
+	"github.com/coord-kv/coord/internal/schema/recipenode"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )

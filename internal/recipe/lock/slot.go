@@ -3,7 +3,7 @@ package lock
 import (
 	"context"
 
-	"github.com/coord-kv/coord/internal/protocol/locknode"
+	"github.com/coord-kv/coord/internal/schema/locknode"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )

@@ -8,8 +8,8 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/schema/queuenode"
 	"github.com/coord-kv/coord/op"
 )
 

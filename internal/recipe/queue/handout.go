@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/coord-kv/coord/internal/protocol/queuenode"
+	"github.com/coord-kv/coord/internal/schema/queuenode"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -43,8 +43,8 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/phrase"
 	"github.com/coord-kv/coord/internal/protocol/errcode"
-	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/internal/schema/queuenode"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/watch"
 )

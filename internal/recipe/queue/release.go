@@ -3,9 +3,9 @@ package queue
 import (
 	"context"
 
-	"github.com/coord-kv/coord/internal/protocol/queuenode"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/internal/recipe/follow"
+	"github.com/coord-kv/coord/internal/schema/queuenode"
 	"github.com/coord-kv/coord/op"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/queuenode"
+	"github.com/coord-kv/coord/internal/schema/queuenode"
 	"github.com/coord-kv/coord/op"
 )
 

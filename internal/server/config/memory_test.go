@@ -11,7 +11,7 @@ import (
 
 	"github.com/coord-kv/coord/api"
 	"github.com/coord-kv/coord/internal/base/memory"
-	"github.com/coord-kv/coord/internal/protocol/budget"
+	"github.com/coord-kv/coord/internal/limits/budget"
 )
 
 func withFlags(t *testing.T, all ...string) *Config {

@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 
 	"github.com/coord-kv/coord/internal/base/certs"
-	"github.com/coord-kv/coord/internal/cluster/vfs"
-	"github.com/coord-kv/coord/internal/protocol/platform"
+	"github.com/coord-kv/coord/internal/base/vfs"
+	"github.com/coord-kv/coord/internal/health/platform"
 )
 
 // warnOfSecrets warns of the files with keys or passwords that all users can read. A refusal would turn a mistake into an outage.

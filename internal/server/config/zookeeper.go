@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coord-kv/coord/internal/base/kerberos"
 	"github.com/coord-kv/coord/internal/base/lazy"
-	"github.com/coord-kv/coord/internal/front/zk"
+	"github.com/coord-kv/coord/internal/zk"
+	"github.com/coord-kv/coord/internal/zk/kerberos"
 	"github.com/coord-kv/coord/op"
 )
 

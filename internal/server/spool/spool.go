@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
 )
 
 // Source says which log a line belongs to. Each has its own limit, so that other messages can't displace audit records.

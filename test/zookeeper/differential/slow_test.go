@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/protocol/jute"
-	"github.com/coord-kv/coord/internal/protocol/zkclient"
+	"github.com/coord-kv/coord/internal/zk/zkclient"
 )
 
 // TestDistant compares the responses at a follower whose leader is far away. Many requests are then in progress at once.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/internal/protocol/jute"
-	"github.com/coord-kv/coord/internal/protocol/zkclient"
+	"github.com/coord-kv/coord/internal/zk/zkclient"
 	"github.com/coord-kv/coord/test/zookeeper/servers"
 )
 

@@ -12,14 +12,14 @@ import (
 
 var orders = flag.Int("orders", 4, "number of orders that TestReplay repeats, from the first one on")
 
-// order is one of the model in internal/cluster/zkmove/plan, with the outcomes that it has there.
+// order is one of the model in internal/zk/zkmove/plan, with the outcomes that it has there.
 type order struct {
 	from, command, accident, before, machine string
 	outcomes                                 []string
 }
 
 func readOrders(t *testing.T) (all []order) {
-	raw, err := os.ReadFile(os.Getenv("CHECKOUT") + "/internal/cluster/zkmove/plan/testdata/replayed.txt")
+	raw, err := os.ReadFile(os.Getenv("CHECKOUT") + "/internal/zk/zkmove/plan/testdata/replayed.txt")
 	must(t, err)
 	for line := range strings.Lines(string(raw)) {
 		switch f := strings.Fields(line); line[0] {

@@ -8,12 +8,12 @@ import (
 	"testing"
 
 	"github.com/coord-kv/coord/internal/protocol/jute"
-	"github.com/coord-kv/coord/internal/protocol/zkclient"
+	"github.com/coord-kv/coord/internal/zk/zkclient"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/test/zookeeper/servers"
 )
 
-var update = flag.Bool("update", false, "replace the files in internal/cluster/zkmove/testdata by those of TestSample")
+var update = flag.Bool("update", false, "replace the files in internal/zk/zkmove/testdata by those of TestSample")
 
 // TestSample lets ZooKeeper write every kind of node into small files, and checks them while it runs.
 func TestSample(t *testing.T) {
@@ -56,7 +56,7 @@ func TestSample(t *testing.T) {
 	}
 	z.Stop()
 	if *update {
-		const dir = "../../../internal/cluster/zkmove/testdata/version-2"
+		const dir = "../../../internal/zk/zkmove/testdata/version-2"
 		must(t, os.RemoveAll(dir))
 		must(t, os.CopyFS(dir, os.DirFS(filepath.Join(z.Dir, "version-2"))))
 		t.Logf("session %#x has the password %x", uint64(holder.Session.ID), holder.Session.Password)

@@ -3,7 +3,7 @@ package core
 import (
 	"fmt"
 
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
 )
 
 // commits notices when the leader's entries are committed late, or not at all. Heartbeats and ReadIndex rounds don't show

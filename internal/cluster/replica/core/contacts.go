@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/fsm"
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
 	"github.com/coord-kv/coord/internal/protocol/support"
 	"github.com/coord-kv/coord/op/wire"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/cluster/replica/raftlog"
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
 	"github.com/coord-kv/coord/internal/protocol/support"
 	"github.com/coord-kv/coord/op"
 	"github.com/coord-kv/coord/session"

@@ -41,8 +41,8 @@ const (
 	FrameHorizon                              // question, whether there is a journal, zxid, time
 	_                                         // was a question about the turn to stop, without a notice
 	_                                         // was its response
-	FrameStopNotice                           // question or 0, a turn.Notice. Package member handles this kind and the next
-	FrameStopReport                           // question, a turn.Report
+	FrameStopNotice                           // question or 0, a maystop.Notice. Package member handles this kind and the next
+	FrameStopReport                           // question, a maystop.Report
 	FrameUrgentKeepAlives                     // like FrameKeepAlives, but the leader doesn't wait for a tick to confirm them
 )
 

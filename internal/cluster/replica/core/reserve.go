@@ -6,11 +6,11 @@ import (
 	"slices"
 
 	"github.com/coord-kv/coord/internal/base/phrase"
-	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/limits"
 	"github.com/coord-kv/coord/op"
 )
 
-// reserve applies the rule of package room to the limits that aren't part of the state: the memory for data, and the disks. While one
+// reserve applies the rule of package limits to the limits that aren't part of the state: the memory for data, and the disks. While one
 // is reached, a member refuses new work before it enters the log. That needs no state version, and members may differ in it.
 //
 // The reserve doesn't begin at the limit, but at the size to which new work has brought the state. That can be far above the
@@ -32,7 +32,7 @@ func (r *reserve) limited() bool { return r.c.memory.full() || r.c.space.low() }
 
 func (r *reserve) size() int64 {
 	data := r.c.machine.Size() - r.used
-	return room.Reserve(min(data, cmp.Or(r.c.memory.limit, data)), room.LeastBytes)
+	return limits.Reserve(min(data, cmp.Or(r.c.memory.limit, data)), limits.LeastBytes)
 }
 
 func (r *reserve) tick() {
@@ -47,7 +47,7 @@ func (r *reserve) tick() {
 func (r *reserve) beforeBatch(b *op.Batch) {
 	adds := func(x *op.Request) bool {
 		d := r.c.machine.Demand(x)
-		return d.Purpose == room.Adds && d.Grows
+		return d.Purpose == limits.Adds && d.Grows
 	}
 	r.sizeBefore = 0
 	if r.limited() && !r.c.Replaying() && !slices.ContainsFunc(b.Requests, adds) {
@@ -69,13 +69,13 @@ func (r *reserve) admit(x *op.Request) *op.Error {
 	d := r.c.machine.Demand(x)
 	free := d.Purpose.Share(r.size()) - r.used
 	switch {
-	case d.Purpose == room.Adds && (d.Grows || r.c.space.low()): // a value of the same size takes space in the log
+	case d.Purpose == limits.Adds && (d.Grows || r.c.space.low()): // a value of the same size takes space in the log
 		return r.refusal(x, "")
-	case d.Purpose == room.Frees || !d.Grows:
+	case d.Purpose == limits.Frees || !d.Grows:
 		return nil
 	case free <= 0:
 		return r.refusal(x, fmt.Sprintf("Work in progress has also taken %s of the reserve of %s. ", phrase.Mebibytes(r.used), phrase.Mebibytes(r.size())))
-	case d.Purpose == room.Connects && r.opened(d)*d.Bytes >= free:
+	case d.Purpose == limits.Connects && r.opened(d)*d.Bytes >= free:
 		// As with all shares, a client may hold no more than is still free. One that leaks sessions then leaves some for the workers.
 		return r.refusal(x, fmt.Sprintf("This client has opened %s since then, which is the limit for one client. ", phrase.Plural(int(r.opened(d)), "session")))
 	}
@@ -83,7 +83,7 @@ func (r *reserve) admit(x *op.Request) *op.Error {
 }
 
 // opened returns how many sessions a client has from the reserve.
-func (r *reserve) opened(d room.Demand) int64 {
+func (r *reserve) opened(d limits.Demand) int64 {
 	if r.sessions == nil || len(r.sessions) >= maxReserveClients {
 		r.sessions = map[string]int64{}
 	}

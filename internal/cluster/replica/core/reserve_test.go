@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/room"
+	"github.com/coord-kv/coord/internal/limits"
 	"github.com/coord-kv/coord/op"
 )
 
@@ -55,25 +55,25 @@ func TestReserveHasShares(t *testing.T) {
 	before := c.cores[1].machine.Size()
 	note := make([]byte, 4000)
 	for _, test := range []struct {
-		purpose room.Purpose
+		purpose limits.Purpose
 		request func(i int) op.Request
 	}{
-		{room.Inspects, func(i int) op.Request {
+		{limits.Inspects, func(i int) op.Request {
 			return op.Request{Key: &op.Key{Key: fmt.Sprintf("%0500d", i)}, Op: &op.Create{Path: "/locks"}}
 		}},
-		{room.Connects, func(i int) op.Request {
+		{limits.Connects, func(i int) op.Request {
 			return op.Request{Auth: []op.Identity{{Scheme: "ip", ID: fmt.Sprint("10.0.0.", i)}}, Op: &op.OpenSession{Timeout: time.Hour, Metadata: note}}
 		}},
-		{room.Receives, func(i int) op.Request {
+		{limits.Receives, func(i int) op.Request {
 			path := fmt.Sprintf("/queues/q/claims/99-%010d", i)
 			return op.Request{Session: worker, Op: &op.Create{Path: path, Data: note, Kind: op.Ephemeral, Parents: true}}
 		}},
-		{room.Finishes, func(int) op.Request {
+		{limits.Finishes, func(int) op.Request {
 			return op.Request{Op: &op.Create{Path: "/history/locks/l/t-", Data: note, Kind: op.TTL, TTL: time.Hour, Sequence: true, Parents: true}}
 		}},
 	} {
 		err := c.untilRefused(test.request)
-		used, share := c.cores[1].machine.Size()-before, test.purpose.Share(room.LeastBytes)
+		used, share := c.cores[1].machine.Size()-before, test.purpose.Share(limits.LeastBytes)
 		if used < share-10_000 || used > share+10_000 || !strings.Contains(err.Detail, "reserve") {
 			t.Errorf("purpose %d was refused when %d bytes of the reserve were used, want about %d: %v", test.purpose, used, share, err)
 		}

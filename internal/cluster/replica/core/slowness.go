@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
 )
 
 // slowTime is the number of milliseconds from which a sync or a pause counts for a condition.

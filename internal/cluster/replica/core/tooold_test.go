@@ -3,7 +3,7 @@ package core
 import (
 	"testing"
 
-	"github.com/coord-kv/coord/internal/protocol/condition"
+	"github.com/coord-kv/coord/internal/health/condition"
 	"github.com/coord-kv/coord/op"
 )
 
