@@ -17,11 +17,11 @@
 // The way of a request. In reading order:
 //
 //	api            the settings
-//	server         starts and stops; conns and headersize have limits, and status keeps the recent status
+//	server         starts and stops; listener and headersize have limits, and status keeps the recent status
 //	routes         the table of all routes; route is one row, and handle has a function for each kind
 //	call           one request, from its admission to its response
 //	access         who calls, and who may; auth checks the secrets of sessions, and guard is shared with the other front ends
-//	headers        the headers of coord; conditions, cors and poll have the standard ones
+//	headers        the headers of coord; preconditions, cors and poll have the standard ones
 //	problem        the response to an error
 //	memory         what a request takes of the member's memory, and when it gives that back
 //	sharedbody     large responses are built once
@@ -31,7 +31,7 @@
 //	nodes, txn, export, history       the tree, and its old values
 //	sessions, leases                  sessions
 //	watch, sse, ws                    watches, and the upgrade to WebSocket
-//	conn, connsession, hold           run a recipe for a request; package handler has most of their functions
+//	recipeconn, recipesession, hold   run a recipe for a request; package handler has most of their functions
 //	recipeanswers, services, config   recipes whose responses have several forms
 //	cluster, members, upgrade         the cluster
 //	backup, standby                   backups, and the move from ZooKeeper

@@ -9,8 +9,9 @@ import (
 )
 
 // roomPolicy says what a watch does while its member has no room for it. A watch that waits is
-// requested again at its position, while room.go searches for another member. To poll, a recipe
-// gets the refusal as a gap in the history, after a pause. It then reads its state, and asks again.
+// requested again at its position, while relocation.go searches for another member. To poll, a
+// recipe gets the refusal as a gap in the history, after a pause. It then reads its state, and asks
+// again.
 type roomPolicy uint8
 
 const (

@@ -30,7 +30,7 @@ type model struct {
 	nEvent int   // of the current request
 	bytes  int64 // of its events
 
-	noQuotas bool // during a trial; see model_room_test.go
+	noQuotas bool // during a trial; see model_reserve_test.go
 }
 
 type modelNode struct {

@@ -51,7 +51,7 @@
 //     the same reason, [Submit] refuses a large value only after a linearizable read.
 //   - With an idempotency key, a retry gets the stored results of the first attempt. So the writes
 //     must have the same form each time, and the response must come from their results
-//     (api/conn.go).
+//     (api/recipeconn.go).
 //   - Methods of a view such as Sessions, Quotas and Backlog check no permissions, so a function
 //     must filter what they return, as [ListSessions] does with [MaySee]. Of what
 //     [Conn.ReadingAsOperator] reads, only the session's own grants may reach the client.
@@ -91,10 +91,10 @@
 //
 // Helpers for the front ends:
 //
-//	sizes.go       refuses large values before the log, and names the limit in an error
-//	denied.go      names the ACL that has denied a write
-//	fenced.go      puts the checks of fencing tokens before a write
-//	answersize.go  estimates the memory of a response
-//	views.go       estimates the nodes of a listing, and reads a subtree for an export
-//	watches.go     reads the initial state of a watch, and the data of its events
+//	limiterrors.go  refuses large values before the log, and names the limit in an error
+//	denied.go       names the ACL that has denied a write
+//	fenced.go       puts the checks of fencing tokens before a write
+//	answersize.go   estimates the memory of a response
+//	views.go        estimates the nodes of a listing
+//	watches.go      reads the initial state of a watch, and the data of its events
 package handler

@@ -9,8 +9,8 @@
 //	input.go    reads messages, and decodes them into frames
 //	hello.go    handles the first frame, which may open or resume a session
 //	request.go  keeps the requests in progress within their limits; read.go and write.go start and answer them
-//	sequence.go tells a repeated write from one that takes the number of a refused write
-//	txnroom.go  lets a transaction wait for room for its response
+//	sequence.go tells a repeated write from one that takes the number of a refused write;
+//	            txnreservation.go lets a transaction wait for memory for its response
 //	output.go   queues what is ready, and decides who sends it; batch.go encodes and writes it
 //	bulk.go     lets pings and other small messages pass a long download
 //	watch.go    keeps the watches, and delivers their events; await.go is a read that waits for one event

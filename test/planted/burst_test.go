@@ -7,10 +7,10 @@ func init() {
 			{"api/txn.go", `c.reserve(expected)`, `c.reserve(0*expected)`},
 		}, "api"},
 		{"burst-frozen-keeps-room", "unread responses stop the other requests of their client", []edit{
-			{"internal/frontend/room.go", `overdueAfter = time.Second`, `overdueAfter = time.Hour`},
+			{"internal/frontend/reservation.go", `overdueAfter = time.Second`, `overdueAfter = time.Hour`},
 		}, "api"},
 		{"burst-overdue-unbounded", "slow readers get rooms without end", []edit{
-			{"internal/frontend/room.go", `p.overdue+int64(r.expected) > answers.Total || `, ``},
+			{"internal/frontend/reservation.go", `p.overdue+int64(r.expected) > answers.Total || `, ``},
 		}, "internal/frontend"},
 		{"burst-closes-stream", "a full member closes connections that are in use", []edit{
 			{"api/headersize.go", `c.SetIdle(state == http.StateIdle)`, `c.SetIdle(true)`},

@@ -10,7 +10,7 @@ func init() {
 			{"api/handler/grant.go", `.Stat.Czxid == token`, `.Stat.Czxid >= token`},
 		}, "api:TestURLsMeanOneGrant"},
 		{"grant-time-from-lease", "a grant in an old lease reports the whole ttl, but doesn't renew it", []edit{
-			{"api/connsession.go", `if x.waited || !x.openedLease() {`, `if x.waited {`},
+			{"api/recipesession.go", `if x.waited || !x.openedLease() {`, `if x.waited {`},
 		}, "api:TestTimeCountsFromGrant"},
 		{"resume-any-mode", "after a reconnect, a writer gets the grant of a reader", []edit{
 			{"api/handler/locks.go", `p.Shared == in.Shared && `, ``},

@@ -2,7 +2,7 @@ package planted
 
 // Bugs that only a large tree shows.
 func init() {
-	const room, memoryTest = "internal/cli/admincmd/room.go", "internal/cli:TestDataIsComparedWithMemory"
+	const room, memoryTest = "internal/cli/admincmd/memoryshortage.go", "internal/cli:TestDataIsComparedWithMemory"
 	bugs = append(bugs, []bug{
 		{"large-list-refused", "a list of children above max-answer-memory is refused", []edit{
 			{"internal/zk/read.go", `int64(r.size-r.spliced) > limit`, `int64(r.size) > limit`},

@@ -5,10 +5,10 @@ func init() { bugs = append(bugs, leavingBugs...) }
 // leavingBugs are bugs in how clients leave a member that is full or stale.
 var leavingBugs = []bug{
 	{"move-ignores-open-writes", "a move for a watch makes the outcome of a write unknown", []edit{
-		{"coord/room.go", `if e.p.idle() && len(e.lease.pings) == 0 {`, `if true {`},
+		{"coord/relocation.go", `if e.p.idle() && len(e.lease.pings) == 0 {`, `if true {`},
 	}, "coord:TestMoveKeepsWrites"},
 	{"move-without-trial", "a client leaves its running watches for a member that is full too", []edit{
-		{"coord/room.go", `f.Err.Code != op.Denied`, `false`},
+		{"coord/relocation.go", `f.Err.Code != op.Denied`, `false`},
 	}, "coord:TestClientStaysWithoutBetterMember"},
 	{"sessions-share-dials", "the outage of a watch uses up the dials of a session", []edit{
 		{"coord/dials.go", `d.budget = &e.redials`, ``},

@@ -14,7 +14,7 @@ var waitingBugs = []bug{
 		{"api/handler/requestsession.go", `b.KeepAliveLater(s.id, done, nil)`, `done(nil)`},
 	}, "test/whole"},
 	{"request-session-not-closed", "a place in a barrier that was granted after a wait is taken away 10 s later", []edit{
-		{"api/connsession.go", `err = x.Deliver()`, ``},
+		{"api/recipesession.go", `err = x.Deliver()`, ``},
 	}, "api:TestCostOfHandover"},
 	{"request-session-close-unchecked", "a lock is granted although its request session may still expire", []edit{
 		{"api/handler/requestsession.go", `k.lose(closed.Err)`, `_ = closed`},

@@ -752,7 +752,7 @@ function resultOf(line) {
 }
 __name(resultOf, "resultOf");
 
-// src/turns.js
+// src/concurrency.js
 var Semaphore = class {
   static {
     __name(this, "Semaphore");

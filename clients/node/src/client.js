@@ -8,7 +8,7 @@ import { AbortableWrite, Scope } from "./scope.js";
 import { Settings } from "./settings.js";
 import { SpareLeases } from "./spares.js";
 import { Transport } from "./transport.js";
-import { Turns } from "./turns.js";
+import { Turns } from "./concurrency.js";
 import { allow, checkTime, decodeData, demand, duration, eager } from "./values.js";
 import { encodeData, escapeName, escapePath, milliseconds } from "./values.js";
 import { noOptions, onlySignal, toBuffer, toJson, url, withoutOptions } from "./values.js";

@@ -7,7 +7,7 @@ import { Alarm, now, within } from "./clock.js";
 import { ours, problems, unreachable } from "./errors.js";
 import { hasEvents, lastLine } from "./progress.js";
 import { Scope } from "./scope.js";
-import { Semaphore } from "./turns.js";
+import { Semaphore } from "./concurrency.js";
 
 /** @import { Socket } from "node:net" */
 /** @typedef {[http.IncomingMessage, Buffer, Socket | null]} Response */

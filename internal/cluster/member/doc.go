@@ -92,7 +92,7 @@
 //	streams.go    frames and snapshots between the replica and the network
 //	survey.go     asks the others for their conditions
 //	horizons.go   asks how far back their journals reach; questions.go matches the responses
-//	turn.go       collects the facts for a safe stop; turnframes.go exchanges them
+//	maystop.go    collects the facts for a safe stop; maystopframes.go exchanges them
 //	majority.go   whether this member reaches a majority
 //
 // For the front ends and the server:

@@ -50,10 +50,10 @@ func init() {
 			{"internal/cluster/replica/core/members.go", `if 2*staying > len(voters) {`, `if 2*staying >= len(voters) {`},
 		}, drills},
 		{"turn-election", "a member counts as broken during an election", []edit{
-			{"internal/cluster/member/turn.go", `now-t.readyAt > max(brokenAfter, 20*m.electionTimeout())`, `true`},
+			{"internal/cluster/member/maystop.go", `now-t.readyAt > max(brokenAfter, 20*m.electionTimeout())`, `true`},
 		}, drills},
 		{"turn-shutdown-anywhere", "members on machines stop together after a failed upgrade", []edit{
-			{"internal/cluster/member/turn.go", `Hook: ask.PreStop`, `Hook: true`},
+			{"internal/cluster/member/maystop.go", `Hook: ask.PreStop`, `Hook: true`},
 		}, drills},
 		{"admin-spares-used", "admin-token-file leaves a cluster open that has had a write", []edit{
 			{admin, `err != nil || v.Access().HasRules()`, `err != nil || v.Read(&op.Exists{Path: op.Root}, nil).Stat.Pzxid != 0`},

@@ -14,7 +14,8 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// turns collects the facts by which package maystop decides whether this member may stop. turnframes.go talks to the other members.
+// turns collects the facts by which package maystop decides whether this member may stop.
+// maystopframes.go talks to the other members.
 type turns struct {
 	rounds    singleflight.Group // calls that overlap share one question
 	questions questions[turnReply]
