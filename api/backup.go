@@ -16,18 +16,16 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// backupRoute sends one backup at a time, because each keeps an old version of the state in memory.
-func backupRoute() route {
+// oneBackupAtATime returns the function that sends backups. Each keeps an old state in memory.
+func oneBackupAtATime() func(*call, *spec.None) error {
 	var sending sync.Mutex
-	rt := ofMember(spec.TakeBackup, "backup", func(c *call, _ *spec.None) error {
+	return func(c *call, _ *spec.None) error {
 		if !sending.TryLock() {
 			return op.Errorf(op.Overloaded, "this member is sending another backup")
 		}
 		defer sending.Unlock()
 		return c.sendBackup()
-	})
-	rt.lasts = true
-	return rt
+	}
 }
 
 // backupLevel returns the consistency of a backup. A member that can't write confirms no read, and its state may be old. It sends that state

@@ -15,12 +15,6 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-func exportRoute() route {
-	rt := custom(spec.ExportSubtree, "read", (*call).export)
-	rt.lasts = true
-	return rt
-}
-
 // export streams a subtree from one state.
 func (c *call) export(in *spec.Export) error {
 	v, err := c.view()

@@ -12,7 +12,7 @@ import (
 func TestFrequentRoutesDontStream(t *testing.T) {
 	for _, i := range spec.All() {
 		fast := slices.ContainsFunc(frequent, func(prefix string) bool { return strings.HasPrefix(i.Path, prefix) })
-		if fast && (newRoute(i, "", nil, nil).lasts || i == spec.WebSocket.Info) {
+		if fast && (new(newRoute(i, "", nil, nil)).has(lasts) || i == spec.WebSocket.Info) {
 			t.Errorf("%s %s needs net/http", i.Method, i.Path)
 		}
 	}

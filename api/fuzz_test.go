@@ -49,7 +49,7 @@ func FuzzQuery(f *testing.F) {
 	f.Fuzz(func(t *testing.T, which uint8, query string) {
 		rt := server.routes[int(which)%len(server.routes)]
 		target := regexp.MustCompile(`\{[^}]*\}`).ReplaceAllString(rt.spec.Path, "a") + "?" + query
-		if strings.ContainsAny(target, " \r\n") || rt.name == "profile" {
+		if strings.ContainsAny(target, " \r\n") || rt.label == "profile" {
 			return // that is the end of the request's line; and a profile takes its time
 		}
 		body := ""

@@ -47,11 +47,11 @@ func (c *call) checkHeaders() {
 		}
 	}
 	r := c.route.spec
-	if r.Method == http.MethodGet || c.route.unchecked {
+	if r.Method == http.MethodGet || c.route.has(ignoresWriteHeaders) {
 		return
 	}
 	switch {
-	case r.Headers.HasKey() || c.route.ignoresKey:
+	case r.Headers.HasKey() || c.route.has(ignoresKey):
 	case r.Headers.Repeatable:
 		c.refuseKey(keyNeedless)
 	default:

@@ -107,7 +107,7 @@ func (x *headerTrial) trySession() {
 
 func (x *headerTrial) write() {
 	x.trySession()
-	if strings.HasSuffix(x.route.Path, "/keepalive") { // see keepingAlive
+	if strings.HasSuffix(x.route.Path, "/keepalive") { // see ignoresWriteHeaders
 		return
 	}
 	x.try("fencingToken", "Coord-Fencing-Token", "other=1", "stale_token")

@@ -125,7 +125,7 @@ func (m *footprint) reserve(n int) error {
 	}
 
 	wait := func(*call) error { return m.room.Await(m.owner.r.Context(), m.owner.s.limits.WriteTimeout) }
-	if m.owner.route.lasts { // the caller is followed already
+	if m.owner.route.has(lasts) { // the caller is followed already
 		return wait(m.owner)
 	}
 	return m.owner.serveWhileAdmitted(wait)

@@ -182,8 +182,8 @@ func TestRouteNames(t *testing.T) {
 	f := newFixture(t)
 	var names []string
 	for _, rt := range f.s.newRoutes() {
-		if !slices.Contains(names, rt.name) {
-			names = append(names, rt.name)
+		if !slices.Contains(names, rt.label) {
+			names = append(names, rt.label)
 		}
 	}
 	if len(names) > 50 || slices.Contains(names, "") || slices.Contains(names, "none") {

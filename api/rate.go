@@ -14,7 +14,7 @@ import (
 // isLimited reports whether an account's limits on writes apply to the request.
 func (c *call) isLimited() bool {
 	r := c.route
-	return r.spec.Method != http.MethodGet && r.spec.Needs == spec.ByRules && !r.unthrottled
+	return r.spec.Method != http.MethodGet && r.spec.Needs == spec.ByRules && !r.has(noRateLimit)
 }
 
 // throttle counts a write for the rate of its account. If only the operation shows whether it is a
@@ -25,7 +25,7 @@ func (c *call) throttle() error {
 	}
 
 	err := c.s.guard.Throttle(&c.who)
-	if c.route.mayFinish && c.r.ContentLength <= access.MaxFinishBytes {
+	if c.route.has(mayFinish) && c.r.ContentLength <= access.MaxFinishBytes {
 		c.overRate = err
 		return nil
 	}
@@ -81,7 +81,7 @@ func (c *call) slowLoop() {
 // slowFailure counts a release that has failed, and delays its response above the rate. No grant
 // bounds a loop of those. Refusing further releases would harm the account's other programs.
 func (c *call) slowFailure(err error) {
-	if err == nil || c.route == nil || (!c.route.releases && c.overRate == nil) {
+	if err == nil || c.route == nil || (!c.route.has(endsGrant) && c.overRate == nil) {
 		return
 	}
 

@@ -8,21 +8,56 @@ import (
 
 // route is a route of package spec with the function that serves its requests.
 type route struct {
-	spec        *spec.Info
-	name        string // in metrics
-	body        bodyKind
-	serve       func(*call) error
-	message     ws.Message // nil if WebSocket clients can't send this request
-	needsState  bool       // it waits while the member has no state; see awaitState
-	uncounted   bool       // Limits.Requests doesn't count it, because it may wait for a long time or must always be answered
-	lasts       bool       // it may wait for a long time, or hold something
-	unthrottled bool       // the rate of an account doesn't apply, because it keeps something alive or ends it
-	releases    bool       // see releasing
-	mayFinish   bool       // see call.throttle
-	vital       bool       // see isVital
-	ignoresKey  bool       // see ignoringKey
-	unchecked   bool       // see keepingAlive
+	spec    *spec.Info
+	label   string // in metrics and the log; it decides nothing
+	traits  trait
+	body    bodyKind
+	serve   func(*call) error
+	message ws.Message // nil if WebSocket clients can't send this request
 }
+
+// A trait says how a route's requests differ from ordinary ones. Traits are combined with |.
+type trait uint16
+
+const (
+	// withoutState lets a route answer while the member has no state. Operators need such routes most
+	// when there is no leader. A keep-alive is then refused at once, in time to try another member.
+	withoutState trait = 1 << iota
+	// lasts is for requests that may wait for a long time, or hold something. They end when their
+	// caller loses its rights.
+	lasts
+	// noRequestLimit exempts from Limits.Requests what may wait long, or must always be answered.
+	noRequestLimit
+	// noRateLimit exempts from an account's rate what keeps something alive or ends it.
+	noRateLimit
+	// passesOverload lets requests through at the limits on connections, requests and bodies. It is
+	// for probes, keep-alives, releases, and the operator's requests about members, limits, quotas
+	// and access. Refusing those would restart members, end sessions, and prolong the overload.
+	passesOverload
+	// isProbe is for health checks. They may have any Host header, and don't wait for memory.
+	isProbe
+	// keepsAlive is for keep-alives and renewals. They don't count in the search for busy writers.
+	keepsAlive
+	// endsGrant is for releases. A client that repeats failing ones is slowed; see slowFailure.
+	endsGrant
+	// mayFinish is for writes that may be releases, which only their operation shows; see throttle.
+	// The route must write only through proposeWithKey.
+	mayFinish
+	// ignoresKey lets a write accept an Idempotency-Key that has no effect. That is safe only if a
+	// repetition changes nothing more.
+	ignoresKey
+	// ignoresWriteHeaders skips the check of all headers of writes, if a refusal would end a session.
+	ignoresWriteHeaders
+)
+
+// with returns the route with further traits.
+func (rt route) with(t trait) route {
+	rt.traits |= t
+	return rt
+}
+
+// has reports whether the route has all of these traits.
+func (rt *route) has(t trait) bool { return rt.traits&t == t }
 
 // bodyKind is the kind of body that the requests of a route have.
 type bodyKind uint8
@@ -47,63 +82,20 @@ func newMessages(routes []route) map[string]ws.Message {
 func bySpec(routes []route) map[*spec.Info]*route {
 	all := map[*spec.Info]*route{}
 	for _, rt := range routes {
-		rt.vital = isVital(&rt)
 		all[rt.spec] = &rt
 	}
 	return all
 }
 
-func uncounted(rt route) route {
-	rt.uncounted = true
-	return rt
-}
-
-// stateless lets a route answer while the member has no state. Operators need such routes most when there is no leader.
-func stateless(rt route) route {
-	rt.needsState = false
-	return rt
-}
-
-func stateful(rt route) route {
-	rt.needsState = true
-	return rt
-}
-
-func unthrottled(rt route) route {
-	rt.unthrottled = true
-	return rt
-}
-
-// releasing marks a route that ends a grant. It is vital, and passes the rate; see slowFailure.
-func releasing(rt route) route {
-	rt.releases = true
-	return unthrottled(rt)
-}
-
-// mayFinish is for a route that writes only through proposeWithKey.
-func mayFinish(rt route) route {
-	rt.mayFinish = true
-	return rt
-}
-
-// ignoringKey lets a write accept an Idempotency-Key that has no effect. That is safe only if a repetition changes nothing more.
-func ignoringKey(rt route) route {
-	rt.ignoresKey = true
-	return rt
-}
-
-// keepingAlive exempts a keep-alive from limits, and from the check of the headers of writes: a refusal would end a session.
-func keepingAlive(rt route) route {
-	rt.uncounted = true
-	rt.unthrottled = true
-	rt.unchecked = true
-	return stateless(rt) // a member without a state refuses at once, so that the client has time to try another one
-}
-
 // newRoute returns a route that reads the parameters of a request into a new structure, and passes it to serve.
 func newRoute(i *spec.Info, metric string, newIn func() any, serve func(c *call, in any) error) route {
 	b := bind.NewBinding(i)
-	rt := route{name: metric, spec: i, needsState: true, uncounted: i.Waits(), lasts: i.Waits() || i.Event != ""}
+	rt := route{label: metric, spec: i}
+	if i.Waits() {
+		rt.traits = lasts | noRequestLimit
+	} else if i.Event != "" {
+		rt.traits = lasts
+	}
 	if i.Data != "" {
 		rt.body = rawBody
 	} else if len(b.Body) > 0 {

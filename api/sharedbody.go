@@ -183,7 +183,7 @@ func (b *sharedBody) leave(answers *frontend.Pool, client frontend.Client) {
 
 // respondShared responds with b, followed by tail. held is as for hold.
 func (c *call) respondShared(contentType []string, b *sharedBody, held int64, tail []byte) error {
-	if c.route.lasts && c.revoked() != nil {
+	if c.route.has(lasts) && c.revoked() != nil {
 		return nil // serveWhileAdmitted answers
 	}
 	leave, err := b.join(c.s.frontend, c.who.Client)

@@ -18,7 +18,7 @@ func (c *call) closeIfStale() {
 	}
 
 	age := staleConnAge
-	if c.route != nil && c.route.unthrottled {
+	if c.route != nil && c.route.has(noRateLimit) {
 		age = staleRenewalAge
 	}
 

@@ -21,12 +21,6 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-func undoRoute() route {
-	rt := ignoringKey(custom(spec.UndoSubtree, "history", (*call).undo)) // undo refuses it with its own reason
-	rt.lasts = true
-	return rt
-}
-
 // withUndo calls use with the undo that a request describes.
 func (c *call) withUndo(in *spec.Undo, use func(*undo.Undo, *spec.UndoStart) error) error {
 	ctx := c.r.Context()

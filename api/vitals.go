@@ -30,9 +30,7 @@ func (c *call) isWrite() bool {
 	if rt == nil || rt.spec.Method == http.MethodGet || rt.spec.Needs != spec.ByRules {
 		return false
 	}
-
-	keepsAlive := rt.unchecked || rt.spec == spec.RenewLock.Info || rt.spec == spec.RenewTerm.Info
-	return !keepsAlive && c.r.Method != http.MethodOptions
+	return !rt.has(keepsAlive) && c.r.Method != http.MethodOptions
 }
 
 // charge counts the writes of a request that has several, for the account's rate and the vitals.
