@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/coord-kv/coord/api/bind"
-	"github.com/coord-kv/coord/api/handler"
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/op"
@@ -82,20 +81,6 @@ func (c *call) findSession(id op.SessionID, at op.Level) (fsm.Session, error) {
 		return c.findSession(id, op.Linearizable)
 	}
 	return fsm.Session{}, op.Errorf(op.SessionExpired, "session %s has ended, or never was", id)
-}
-
-// viewFor returns a state for checks. The headers of the response don't describe it.
-func (c *call) viewFor(level op.Level) (*fsm.View, error) {
-	if v, _, err, ok := c.s.backend.ViewNow(op.ReadOptions{Level: level}); ok && err == nil {
-		return v, nil
-	}
-	ctx, cancel := c.withTimeout()
-	defer cancel()
-	v, _, err := c.s.backend.View(ctx, op.ReadOptions{Level: level})
-	if err != nil {
-		return nil, handler.ReadError(err)
-	}
-	return v, nil
 }
 
 // maxActorBytes limits what is recorded about who has used force.

@@ -91,7 +91,8 @@
 //
 // Helpers for the front ends:
 //
-//	limiterrors.go  refuses large values before the log, and names the limit in an error
+//	submit.go       sends a write, and refuses large values before the log
+//	limiterrors.go  names the limit in an error
 //	denied.go       names the ACL that has denied a write
 //	fenced.go       puts the checks of fencing tokens before a write
 //	answersize.go   estimates the memory of a response

@@ -2,50 +2,10 @@ package access
 
 import (
 	"cmp"
-	"context"
-	"slices"
-	"sync"
-	"time"
 
-	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/internal/frontend/audit"
 	"github.com/coord-kv/coord/op"
 )
-
-// Do sends a request with the caller's identities, and records it in the audit log if necessary.
-func (g *Guard) Do(ctx context.Context, c *Caller, r *op.Request) *op.Result {
-	w := g.Begin(c, r)
-	if err := g.checkSessions(c, r); err != nil {
-		return &op.Result{Err: err}
-	}
-
-	res := g.cfg.Member.Do(ctx, r)
-	w.End(res)
-	return res
-}
-
-// Write is a request whose result goes to the audit log.
-type Write struct {
-	g               *Guard
-	caller          *Caller
-	then, otherwise []audit.Step
-}
-
-// Begin gives a request the caller's identities, and translates the certificates in its ACLs. It returns nil if the request needs no record.
-func (g *Guard) Begin(c *Caller, r *op.Request) *Write {
-	r.Auth = c.Auth
-	c.translateACLs(r.Op)
-	var then, otherwise []audit.Step
-	if txn, ok := r.Op.(*op.Txn); ok {
-		then, otherwise = g.selector.Actions(r.Session, txn.Then...), g.selector.Actions(r.Session, txn.Else...)
-	} else {
-		then = g.selector.Actions(r.Session, r.Op)
-	}
-	if then == nil && otherwise == nil {
-		return nil
-	}
-	return &Write{g, c, then, otherwise}
-}
 
 func (g *Guard) owner(path string) op.SessionID {
 	if v := g.stateNow(); v != nil {
@@ -78,27 +38,6 @@ func (g *Guard) isTTL(path string) bool {
 	}
 	stat := v.Read(&op.Exists{Path: path}, []op.Identity{op.Super}).Stat
 	return stat != nil && stat.Kind == op.TTL
-}
-
-// End records the result. It may block. w may be nil.
-func (w *Write) End(res *op.Result) {
-	if w == nil || isRefusal(res.Err) { // Failed records that
-		return
-	}
-	actions := w.then
-	switch {
-	case res.Else:
-		actions = w.otherwise
-	case res.Err != nil && res.Err.Outcome == op.Unknown:
-		actions = slices.Concat(w.then, w.otherwise)
-	}
-	for _, a := range actions {
-		if !w.g.selector.Minor(a, res) {
-			r := w.g.newRecord(w.caller, a.Done(res), res)
-			r.Routine = a.Routine
-			w.g.cfg.Audit.Write(r)
-		}
-	}
 }
 
 func isRefusal(err *op.Error) bool {
@@ -137,39 +76,4 @@ func (g *Guard) Failed(c *Caller, a audit.Action, err *op.Error) {
 		a.Path, a.Detail = cmp.Or(err.Path, a.Path), err.Detail
 		g.Record(c, a, &op.Result{Err: &op.Error{Code: err.Code}, Zxid: err.Zxid})
 	}
-}
-
-// maxStrangers is the number of clients that the log names in a day.
-const maxStrangers = 1000
-
-// strangers are the clients without an account that the log has named today.
-type strangers struct {
-	mu    sync.Mutex
-	named map[frontend.Client]bool
-	since time.Time
-}
-
-// Count counts a request if its caller has no account or certificate. Between the first account and the first rule, the
-// log also names these clients, so that the operator can give them tokens.
-func (g *Guard) Count(c *Caller) {
-	if c.signedIn() {
-		return
-	}
-	g.cfg.Anonymous()
-	if a := g.Current(); a.HasAccounts() && !a.HasRules() && g.strangers.isNew(c.Client, g.cfg.Now()) {
-		g.cfg.Log.Info("a client has no token or certificate", "client", c.Client.Value())
-	}
-}
-
-func (s *strangers) isNew(c frontend.Client, now time.Time) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.named == nil || now.Sub(s.since) >= 24*time.Hour {
-		s.named, s.since = map[frontend.Client]bool{}, now
-	}
-	if s.named[c] || len(s.named) >= maxStrangers {
-		return false
-	}
-	s.named[c] = true
-	return true
 }
