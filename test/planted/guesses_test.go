@@ -11,6 +11,6 @@ var guessBugs = []bug{
 		{"internal/base/units/units.go", `case strings.TrimSuffix(strings.ToUpper(unit), "B"):`, `case strings.TrimSuffix(strings.ToUpper(unit), "B"), string(unit[0]):`},
 	}, "internal/base/units"},
 	{"timeout-of-variable-ends-wait", "COORD_TIMEOUT ends the wait for a lock", []edit{
-		{"internal/cli/command/wrap.go", `a.from["timeout"] == byFlag`, `a.from["timeout"] != byDefault`},
+		{"internal/cli/command/waitlimit.go", `a.from["timeout"] == byFlag`, `a.from["timeout"] != byDefault`},
 	}, "internal/cli"},
 }

@@ -23,6 +23,13 @@ const (
 	ExitDamaged     = 65 // serve, dev: the data directory is damaged or not this member's (EX_DATAERR)
 )
 
+// Exit codes of commands that run another program, in addition to those of the program.
+const (
+	ExitLost        = 123 // the lock (or leadership, item, membership) was lost, and the program was stopped
+	ExitNotAcquired = 124 // it wasn't acquired in time
+	ExitWrapper     = 125 // coord itself failed
+)
+
 // Error is an error with its exit code, its reason and the next step, which is a command or a sentence. Each
 // begins a line.
 type Error struct {

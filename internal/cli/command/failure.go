@@ -67,3 +67,21 @@ func Reason(err error) string {
 	}
 	return strings.NewReplacer("\n", "; ", context.DeadlineExceeded.Error(), "gave up when --timeout was over").Replace(text)
 }
+
+// NotReached is like ClientFailed, for a request that has to connect first.
+func NotReached(err error, what string) error {
+	out := ClientFailed(err, "%s", what).(*Error)
+	if errors.Is(err, context.DeadlineExceeded) {
+		out.Next = endpoint.FailureOf(err).Advice()
+	}
+	return out
+}
+
+// ClientFailed converts an error of the Go client to that of a command.
+func ClientFailed(err error, what string, args ...any) error {
+	out := Failed(err, what, args...)
+	if e, ok := out.(*Error); ok && errors.Is(err, coord.ErrSessionExpired) {
+		e.Next = "run it again: it opens a session of its own"
+	}
+	return out
+}

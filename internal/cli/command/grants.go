@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/cli/child"
 	"github.com/coord-kv/coord/internal/protocol/endpoint"
 )
 
@@ -88,4 +90,30 @@ const maxGrantsBytes = 64 << 10
 func FormatGrants(all []Grants) string {
 	b, _ := json.Marshal(all) // these types can always be encoded
 	return base64.RawURLEncoding.EncodeToString(b)
+}
+
+// OuterSessions returns the sessions of the commands whose program has started this command, directly or not, if they use
+// the same cluster. Waiting for what one of these sessions holds would never end.
+func (a *Invocation) OuterSessions() []string {
+	theirs := Grants{Endpoints: os.Getenv("COORD_ENDPOINTS")}
+	if all, _ := InheritedGrants(SessionID("")); len(all) > 0 {
+		theirs = all[len(all)-1]
+	}
+	if !theirs.SameCluster(Grants{Endpoints: strings.Join(a.Endpoints, ","), Cluster: a.cluster}) {
+		return nil
+	}
+	return strings.Fields(os.Getenv("COORD_OUTER_SESSIONS") + " " + os.Getenv("COORD_SESSION"))
+}
+
+// SessionForProgram returns the variables and files by which a program uses s and its locks.
+func (a *Invocation) SessionForProgram(s *coord.Session, locks []ScriptLock) (env []string, _ []child.Secret) {
+	grants, _ := InheritedGrants("")
+	grants = append(grants, Grants{Session: s.ID(), Endpoints: a.sharedEndpoints(), Cluster: a.cluster, Locks: locks})
+	for own := &grants[len(grants)-1]; len(own.Locks) > 0 && len(FormatGrants(grants)) > maxGrantsBytes; {
+		own.Locks = own.Locks[:len(own.Locks)/2]
+	}
+
+	env = []string{"COORD_SESSION=" + s.ID(), "COORD_OUTER_SESSIONS=" + strings.Join(a.OuterSessions(), " "), "COORD_GRANTS=" + FormatGrants(grants)}
+	secret := base64.RawURLEncoding.EncodeToString(s.Secret()) + "\n"
+	return env, []child.Secret{{Variable: "COORD_SESSION_SECRET_FILE", Data: []byte(secret)}}
 }

@@ -3,12 +3,15 @@ package command
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/base/wakeup"
 	"github.com/coord-kv/coord/internal/recipe"
+	"github.com/coord-kv/coord/op"
 )
 
 // InSessions calls work with one new session after the other, until it returns false, and closes each of them. The first
@@ -30,10 +33,10 @@ func (a *Invocation) InSessions(ctx context.Context, name string, ttl time.Durat
 			if work(s) {
 				return coord.ErrSessionExpired
 			}
-			limited, cancel := a.parting(ctx)
+			limited, cancel := a.Parting(ctx)
 			defer cancel()
 			if err := s.Close(limited); err != nil {
-				a.Note("couldn't close the session, which expires within %s: %s", s.TTL(), partingReason(err))
+				a.Note("couldn't close the session, which expires within %s: %s", s.TTL(), PartingReason(err))
 			}
 			done = true
 			stop() // or Run would begin again if the session was lost
@@ -77,15 +80,15 @@ func (a *Invocation) UseSession(s *coord.Session) {
 	a.cluster = s.Conn().(recipe.Identifier).ClusterID()
 }
 
-// parting returns the context for giving up what the command has in the cluster. ctx may have
+// Parting returns the context for giving up what the command has in the cluster. ctx may have
 // ended.
 //
 // A process can't finish that in the background, so it waits up to --timeout. But a person who has
 // pressed Ctrl-C shouldn't wait for the end of an outage, nor should a command that holds nothing.
 // Each step then gets the half second that the Go client allows after the end of a context.
-func (a *Invocation) parting(ctx context.Context) (context.Context, context.CancelFunc) {
+func (a *Invocation) Parting(ctx context.Context) (context.Context, context.CancelFunc) {
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.Timeout)
-	waits := a.onlyWaits
+	waits := a.OnlyWaits
 	process := a.Cmd.Context() // ctx lacks the signal if something else has ended it first
 	stop := context.AfterFunc(process, func() {
 		if sig := interruptOf(process); sig == syscall.SIGINT || (sig != 0 && waits) {
@@ -95,10 +98,52 @@ func (a *Invocation) parting(ctx context.Context) (context.Context, context.Canc
 	return limited, func() { stop(); cancel() }
 }
 
-// partingReason is Reason for a call with the context of parting.
-func partingReason(err error) string {
+// PartingReason is Reason for a call with the context of Parting.
+func PartingReason(err error) string {
 	if errors.Is(err, context.Canceled) {
 		return "interrupted before a member answered"
 	}
 	return Reason(err)
+}
+
+// CheckTTL refuses a timeout that no session can have. The cluster itself may have stricter limits.
+func CheckTTL(flag string, ttl time.Duration) error {
+	if ttl < time.Millisecond || ttl%time.Millisecond != 0 {
+		return fmt.Errorf("--%s %s: use at least 1ms, in whole milliseconds", flag, ttl)
+	}
+	return nil
+}
+
+// NoteTTL prints a note if the session has another timeout than requested.
+func (a *Invocation) NoteTTL(asked, granted time.Duration) {
+	switch {
+	case granted > asked:
+		a.Note("--ttl %s is less than this cluster grants: it is %s", asked, granted)
+	case granted < asked:
+		a.Note("--ttl %s is more than this cluster grants: it is %s", asked, granted)
+	}
+}
+
+// WhileTaken calls f again while it reports that another session has what the command needs, for at most the time in
+// which that session can expire. The session may belong to an earlier run that was killed.
+func (a *Invocation) WhileTaken(ctx context.Context, what string, ttl time.Duration, f func() bool) {
+	if !f() {
+		return
+	}
+	patience := ttl + ttl/5
+	a.Note("%s is there already; waiting up to %s for that to end", what, patience)
+	for end := time.Now().Add(patience); time.Now().Before(end); {
+		if wakeup.Sleep(ctx, min(patience/50, time.Second)) != nil {
+			return
+		}
+		if !f() {
+			return
+		}
+	}
+}
+
+// OfSession reports whether the error is about an existing ephemeral node.
+func OfSession(err error) bool {
+	e, ok := errors.AsType[*op.Error](err)
+	return ok && e.Code == op.NodeExists && e.Stat != nil && e.Stat.EphemeralOwner != 0
 }

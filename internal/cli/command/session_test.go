@@ -14,12 +14,12 @@ import (
 func TestSignalEndsPartingAfterWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		process, interrupt := context.WithCancelCause(t.Context())
-		a := &Invocation{Cmd: &cobra.Command{}, Globals: &Globals{Timeout: time.Hour}, onlyWaits: true}
+		a := &Invocation{Cmd: &cobra.Command{}, Globals: &Globals{Timeout: time.Hour}, OnlyWaits: true}
 		a.Cmd.SetContext(process)
 		waiting, giveUp := context.WithCancel(process)
 		giveUp()
 
-		limited, cancel := a.parting(waiting)
+		limited, cancel := a.Parting(waiting)
 		defer cancel()
 		synctest.Wait()
 		if err := limited.Err(); err != nil {
