@@ -10,8 +10,9 @@
 //
 // They are built from:
 //
-//	command     what all commands share: flags, contexts, the client, output, progress, exit codes, running a program
-//	child       runs the program of "coord lock NAME -- CMD" and similar commands under a supervisor
+//	command     what all commands share: flags, contexts, the client, output, progress, exit codes
+//	wrapper     holds a grant while a program runs, for "coord lock NAME -- CMD" and similar commands
+//	child       runs such a program under a supervisor
 //	valuefile   reads the file of "coord config set -f" in each of its formats
 //	doctor      derives the findings of "coord doctor" from the health and the vitals of the members
 //

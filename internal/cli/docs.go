@@ -18,6 +18,7 @@ import (
 
 	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/cli/wrapper"
 	"github.com/coord-kv/coord/internal/server/config"
 )
 
@@ -139,7 +140,7 @@ func (m *markdown) globalFlags(root *cobra.Command) {
 
 // programHelp matches the paragraphs that the commands that run a program share. Its group is what
 // the command holds, such as "the lock".
-var programHelp = lazy.Regexp(strings.Replace(regexp.QuoteMeta(command.WrapperEnv), `%\[1\]s`, "(.+)", 1))
+var programHelp = lazy.Regexp(strings.Replace(regexp.QuoteMeta(wrapper.EnvHelp), `%\[1\]s`, "(.+)", 1))
 
 // programLink replaces those paragraphs in the section of a command, and keeps their warning.
 const programLink = `
@@ -151,7 +152,7 @@ Only writes with the fencing token are always safe.
 
 // programs writes those paragraphs as a section.
 func (m *markdown) programs() {
-	shared := strings.TrimSuffix(fmt.Sprintf(command.WrapperEnv, "the lock"), ":\n")
+	shared := strings.TrimSuffix(fmt.Sprintf(wrapper.EnvHelp, "the lock"), ":\n")
 
 	m.printf("\n## Running a program\n\n")
 	m.printf("This applies to `coord lock`, and to the commands that run a program while they hold a leadership, an item or the like.\n")

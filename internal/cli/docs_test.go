@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/cli/wrapper"
 )
 
 // TestManPages: every command has a page, the first one has the exit codes, and tables stay tables.
@@ -78,7 +78,7 @@ func TestReferenceSharesProgramHelp(t *testing.T) {
 	page := execute(t.Context(), "", "docs", "markdown").out
 	shared, _ := section(page, "running-a-program")
 
-	help := strings.Trim(fmt.Sprintf(command.WrapperEnv, "the lock"), ":\n")
+	help := strings.Trim(fmt.Sprintf(wrapper.EnvHelp, "the lock"), ":\n")
 	for paragraph := range strings.SplitSeq(help, "\n\n") {
 		if n := strings.Count(page, paragraph); n != 1 || !strings.Contains(shared, paragraph) {
 			t.Errorf("the reference has %q %d times; want it once, in Running a program", paragraph, n)

@@ -1,5 +1,5 @@
 // Package command has what the commands of coord share: the global flags, contexts, the client,
-// output, errors with their exit codes, and running a program while something is held.
+// output, and errors with their exit codes. Package wrapper runs a program while a grant is held.
 //
 // [Globals] has the global flags and the other settings, and records the source of each. An
 // [Invocation] is one run of a command: the Globals, a client and a [Printer]. An [Error] has an
@@ -22,19 +22,6 @@
 //     the next step. Package cli prints the Error, and exits with its code. It treats an error of
 //     any other type as a usage error.
 //
-// # Running a program
-//
-// A command that runs a program while it holds a grant is a wrapper. It passes through
-// [Globals.Wrapper] instead of WithFlags, and embeds [WrapFlags] in its flags.
-//
-//  1. [WrapFlags.Obtain] opens a session, and gets the grant with Acquisition.Get. If the session
-//     is lost before the program starts, Obtain begins again in a new one.
-//  2. Acquisition.Use calls [WrapFlags.RunProgram], which starts the program under a supervisor
-//     (package child). The program inherits the cluster, the caller and the session.
-//  3. guard tells the supervisor until when the session is valid, and stops the program if the
-//     grant is lost.
-//  4. RunProgram releases the grant. The exit code is the program's, or [ExitLost] after a loss.
-//
 // # Invariants
 //
 //   - Messages end up in logs, and repeat names that other users have chosen. So they must go
@@ -46,11 +33,6 @@
 //     test cluster could get the token of production.
 //   - An advised command may be pasted into another shell. So its words are quoted ([Pasteable]),
 //     and it names the cluster and the caller ([Globals.Advise], [Globals.AdviseError]).
-//   - A wrapper's own errors get [ExitWrapper], so that they can't be mistaken for the program's
-//     exit code. Error.Child exempts an error from that.
-//   - A program must have stopped before its session can expire. The supervisor measures that time,
-//     because this process may be suspended or killed. After such a stop, RunProgram doesn't
-//     release the grant, because that would skip a lock's delay.
 //
 // # The files
 //
@@ -70,6 +52,7 @@
 //	writeflags.go         the idempotency key, fencing tokens and conditions of a write
 //	numbers.go, size.go   durations, counts and sizes
 //	moment.go, clock.go   zxids, ages and times as people write them
+//	waitlimit.go          whether --wait or --timeout ends a wait
 //	input.go              data from an argument, a file or standard input
 //	confirm.go            the question before a command deletes or overwrites
 //
@@ -83,19 +66,20 @@
 //
 //	printer.go, listing.go     data, tables and paged lists; format.go formats their cells
 //	plaintext.go, progress.go  escaping for terminals; the line of progress
-//	staleness.go, timeout.go   notes about a long wait; refusal.go finds its reason
+//	staleness.go, refusal.go   notes about a long wait, and its reason
 //	exit.go, failure.go        Error and the exit codes; the conversion of a request's error
 //	advice.go, typed.go        advised and corrected commands; quote.go quotes their words
 //
-// Programs:
+// Sessions, and what passes from one command to another through a program:
 //
-//	wrap.go, session.go  running a program while a grant is held; its session
-//	program.go           the cluster and the caller that a program inherits
-//	grants.go            the grants that it inherits; releasemark.go marks released ones
-//	signals.go           interruptions and hang-ups
+//	session.go        a command's own sessions
+//	sessionsecret.go  the secret of a session that another command has opened
+//	program.go        the cluster and the caller; programidentity.go decides whose they are
+//	grants.go         sessions and their grants; releasemark.go marks released ones
 //
 // The rest:
 //
+//	signals.go                         interruptions and hang-ups
 //	replace.go, version.go             replacing several files or none; the build's version
 //	system_unix.go, system_windows.go  what differs between the systems
 package command

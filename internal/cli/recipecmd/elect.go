@@ -12,12 +12,13 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/election"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/cli/wrapper"
 	"github.com/coord-kv/coord/internal/recipe/lock"
 )
 
 // electFlags are the flags of coord elect.
 type electFlags struct {
-	command.WrapFlags
+	wrapper.Flags
 	lock.CandidateOptions
 }
 
@@ -32,19 +33,19 @@ example with Restart=always of systemd.
 
 The name is one path segment, such as scheduler for /elections/scheduler, or a path that begins with a slash, such
 as /app/leader. If programs with Curator or kazoo are candidates too, give their --scheme.
-` + fmt.Sprintf(command.WrapperEnv, "the leadership") + `
+` + fmt.Sprintf(wrapper.EnvHelp, "the leadership") + `
   COORD_ELECTION        the name of the election
   COORD_LEADER_TERM     a number that increases with each term. After the end of the term, writes with
                         --fence "term:$COORD_ELECTION=$COORD_LEADER_TERM" are refused
   COORD_FENCING_TOKEN   the same number
-` + fmt.Sprintf(command.WrapperCodes, "the leadership"),
+` + fmt.Sprintf(wrapper.CodesHelp, "the leadership"),
 		Example: `  coord elect scheduler --value 10.0.0.1:80 -- ./scheduler
   coord elect scheduler --candidate host-1 --priority 10 -- ./scheduler`,
 		RunE: g.AsksForever(o.run),
 	}
 	o.AddTo(c, "candidate", "name of the candidate, for people and for transfers")
 	command.ParamFlags(c, &o.CandidateOptions)
-	return g.Wrapper(c)
+	return wrapper.WithProgram(g, c)
 }
 
 func (o *electFlags) run(ctx context.Context, a *command.Invocation, args []string) error {
@@ -55,7 +56,7 @@ func (o *electFlags) run(ctx context.Context, a *command.Invocation, args []stri
 	o.ID = o.Holder
 	var e *election.Election
 	var t *election.Term
-	return o.Obtain(ctx, a, command.Acquisition{
+	return o.Obtain(ctx, a, wrapper.Acquisition{
 		Get: func(ctx context.Context, s *coord.Session) (err error) {
 			limited, cancel := o.Limited(ctx, a)
 			defer cancel()
@@ -64,7 +65,7 @@ func (o *electFlags) run(ctx context.Context, a *command.Invocation, args []stri
 			e = election.New(s, name, o.apply, grace, election.OnWait(noteWaiting(a, "election", name)))
 			if outer := a.OuterSessions(); len(outer) > 0 {
 				if l, err := e.Leader(limited); err == nil && slices.Contains(outer, l.Session) {
-					return command.WaitsForItself(what)
+					return wrapper.WaitsForItself(what)
 				}
 			}
 			t, err = e.Campaign(limited)
@@ -73,7 +74,7 @@ func (o *electFlags) run(ctx context.Context, a *command.Invocation, args []stri
 		Failed: func(err error) error { return o.notElected(ctx, e, name, err) },
 		Use: func(s *coord.Session) error {
 			term := fmt.Sprint(t.Token().Zxid)
-			return o.RunProgram(ctx, a, s, command.Hold{
+			return o.RunProgram(ctx, a, s, wrapper.Hold{
 				What: what, See: command.Proposal("elections show", name), Ctx: t.Context(), Release: t.Resign,
 				Locks: []command.ScriptLock{{Name: t.Token().Dir, Token: term, Term: true}},
 				Env:   []string{"COORD_ELECTION=" + name, "COORD_LEADER_TERM=" + term, "COORD_FENCING_TOKEN=" + term},

@@ -15,12 +15,13 @@ import (
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/lock"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/cli/wrapper"
 	algorithm "github.com/coord-kv/coord/internal/recipe/lock"
 )
 
 // lockFlags are the flags of coord lock.
 type lockFlags struct {
-	command.WrapFlags
+	wrapper.Flags
 	spec.Acquire
 	try bool
 }
@@ -36,7 +37,7 @@ begins with a slash, such as /app/locks/db.
 
 With several names, the command acquires all locks or none. It acquires them in the order of their names, so that two
 such commands can't deadlock. One coord lock inside another can.
-` + fmt.Sprintf(command.WrapperEnv, "the lock") + `
+` + fmt.Sprintf(wrapper.EnvHelp, "the lock") + `
   COORD_LOCK            the name of the lock
   COORD_FENCING_TOKEN   a number that increases with each holder. After the lock has a new holder, writes with
                         --fence "$COORD_LOCK=$COORD_FENCING_TOKEN" are refused. With --shared or --limit, they are
@@ -54,7 +55,7 @@ for that much longer, so that work already started can finish. The delay doesn't
 after a restart.
 
 A lock that programs with Curator or kazoo use too needs their --scheme.
-` + fmt.Sprintf(command.WrapperCodes, "the lock"),
+` + fmt.Sprintf(wrapper.CodesHelp, "the lock"),
 		Example: `  coord lock nightly --ttl 1m -- ./backup.sh --all
   coord lock nightly --ttl 1m --try --at-least 55s -E 0 -- ./backup.sh
   coord lock db --owner db-1 --delay 30s -- ./primary
@@ -68,8 +69,8 @@ A lock that programs with Curator or kazoo use too needs their --scheme.
 	c.Flags().BoolVar(&o.try, "try", false, "don't wait")
 	command.ParamFlags(c, &o.Acquire)
 	command.Exclusive(c, "try", "wait")
-	c = g.Wrapper(c)
-	c.Args = g.Wrapped(severalArgs)
+	c = wrapper.WithProgram(g, c)
+	c.Args = wrapper.WithOwnExitCode(g, severalArgs)
 	return c
 }
 
@@ -77,7 +78,7 @@ A lock that programs with Curator or kazoo use too needs their --scheme.
 func severalArgs(c *cobra.Command, args []string) error {
 	switch before := c.ArgsLenAtDash(); {
 	case before < 2:
-		return command.ProgramArgs(c, args)
+		return wrapper.ProgramArgs(c, args)
 	case before == len(args):
 		return command.UsageError(c, errors.New("a program is missing after --"))
 	}
@@ -103,7 +104,7 @@ func (o *lockFlags) run(ctx context.Context, a *command.Invocation, args []strin
 	}
 
 	var held []*lock.Held
-	return o.Obtain(ctx, a, command.Acquisition{
+	return o.Obtain(ctx, a, wrapper.Acquisition{
 		Get: func(ctx context.Context, s *coord.Session) (err error) {
 			if err = o.refuseReentrance(ctx, a, s, names); err == nil {
 				held, err = o.take(ctx, a, o.mutexes(s, a, names))
@@ -121,7 +122,7 @@ func (o *lockFlags) run(ctx context.Context, a *command.Invocation, args []strin
 }
 
 // combine treats several locks as one: if one of them is lost, so are all.
-func (o *lockFlags) combine(names []string, held []*lock.Held) (t command.Hold, forget func()) {
+func (o *lockFlags) combine(names []string, held []*lock.Held) (t wrapper.Hold, forget func()) {
 	ctx, lose := context.WithCancelCause(context.Background())
 	var tokens []string
 	var locks []command.ScriptLock
@@ -130,7 +131,7 @@ func (o *lockFlags) combine(names []string, held []*lock.Held) (t command.Hold, 
 		tokens = append(tokens, fmt.Sprint(h.Token().Zxid))
 		context.AfterFunc(h.Context(), func() { lose(context.Cause(h.Context())) })
 	}
-	return command.Hold{
+	return wrapper.Hold{
 		What: locksNamed(names), See: command.Proposal("locks show", names[0]), Ctx: ctx, Locks: locks,
 		Release: func(ctx context.Context) error { return lock.UnlockAll(ctx, held...) },
 		Env:     []string{"COORD_LOCK=" + strings.Join(names, " "), "COORD_FENCING_TOKEN=" + strings.Join(tokens, " ")},
@@ -158,7 +159,7 @@ func (o *lockFlags) refuseReentrance(ctx context.Context, a *command.Invocation,
 	defer cancel()
 	for _, name := range names {
 		if i, err := lock.Inspect(ctx, s, name); err == nil && o.blockedBy(outer, i) {
-			return command.WaitsForItself(fmt.Sprintf("lock %q", name))
+			return wrapper.WaitsForItself(fmt.Sprintf("lock %q", name))
 		}
 	}
 	return nil

@@ -14,13 +14,14 @@ import (
 	"github.com/coord-kv/coord/coord/queue"
 	"github.com/coord-kv/coord/internal/cli/child"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/cli/wrapper"
 	"github.com/coord-kv/coord/internal/recipe"
 	algorithm "github.com/coord-kv/coord/internal/recipe/queue"
 )
 
 // popFlags are the flags of coord queues pop.
 type popFlags struct {
-	command.WrapFlags
+	wrapper.Flags
 	try, keep  bool
 	parallel   int
 	jobTimeout time.Duration
@@ -45,12 +46,12 @@ outages. After SIGINT or SIGTERM, it takes no new item, forwards the signal to t
 exits with 0, or with 130 after SIGINT at a terminal. With --drain, the programs first get that time to finish; a
 second signal ends it. Then they get SIGTERM, and SIGKILL after --grace. The worker fails only if it gets no session at
 its start, may not use the queue, or can't start the program.
-` + fmt.Sprintf(command.WrapperEnv, "the item") + `
+` + fmt.Sprintf(wrapper.EnvHelp, "the item") + `
   COORD_QUEUE           the name of the queue
   COORD_ITEM            the id of the item; ids come again after coord queues rm
   COORD_ITEM_TOKEN      a number that increases each time the item is received
   COORD_ITEM_ATTEMPTS   number of times that the item was received, including this one
-` + fmt.Sprintf(command.WrapperCodes, "an item") + `
+` + fmt.Sprintf(wrapper.CodesHelp, "an item") + `
 
 Without a program, the exit code is 3 if there was no item with --try, or none before the end of --wait.`,
 		Example: `  coord queues pop jobs --try
@@ -64,7 +65,7 @@ Without a program, the exit code is 3 if there was no item with --try, or none b
 	c.Flags().DurationVar(&o.jobTimeout, "job-timeout", 0, "with --keep: time after which a program is stopped, as a failed attempt (default: no limit)")
 	c.Flags().DurationVar(&o.drain, "drain", 0, "time that a running program has to finish after SIGINT or SIGTERM, before it is stopped")
 	command.Exclusive(c, "try", "wait", "keep")
-	return g.MaybeWrapper(c, aName("queue", 0))
+	return wrapper.WithOptionalProgram(g, c, aName("queue", 0))
 }
 
 func (o *popFlags) run(ctx context.Context, a *command.Invocation, args []string) error {
@@ -89,7 +90,7 @@ func (o *popFlags) run(ctx context.Context, a *command.Invocation, args []string
 	}
 
 	var x *queue.Item
-	return o.Obtain(ctx, a, command.Acquisition{
+	return o.Obtain(ctx, a, wrapper.Acquisition{
 		Get: func(ctx context.Context, s *coord.Session) (err error) {
 			x, err = o.take(ctx, a, s, args[0])
 			return err
@@ -197,7 +198,7 @@ func (j *job) run(ctx context.Context, o *popFlags) error {
 		defer cancel()
 		limit = limited
 	}
-	return o.RunProgram(ctx, j.a, j.s, command.Hold{
+	return o.RunProgram(ctx, j.a, j.s, wrapper.Hold{
 		What: fmt.Sprintf("item %s of queue %q", x.ID, j.queue), See: command.Proposal("queues show", j.queue),
 		Ctx: x.Context(), Limit: limit, Stdin: bytes.NewReader(x.Data), Drain: o.drain,
 		Env:     []string{"COORD_QUEUE=" + j.queue, "COORD_ITEM=" + x.ID, fmt.Sprintf("COORD_ITEM_TOKEN=%d", x.Token), fmt.Sprintf("COORD_ITEM_ATTEMPTS=%d", x.Attempts)},

@@ -17,12 +17,13 @@ import (
 	"github.com/coord-kv/coord/coord/shard"
 	"github.com/coord-kv/coord/internal/cli/child"
 	"github.com/coord-kv/coord/internal/cli/command"
+	"github.com/coord-kv/coord/internal/cli/wrapper"
 	algorithm "github.com/coord-kv/coord/internal/recipe/shard"
 )
 
 // shardFlags are the flags of coord shards run.
 type shardFlags struct {
-	command.WrapFlags
+	wrapper.Flags
 	count int
 	value string
 }
@@ -63,7 +64,7 @@ command gets no session at its start, has another --count, or may not use the se
 	c.Flags().Lookup("ttl").Usage = "how long the shards are kept if this command is killed or cut off"
 	c.Flags().IntVar(&o.count, "count", 0, fmt.Sprintf("number of shards, from 1 to %d (required)", algorithm.MaxCount))
 	c.Flags().StringVar(&o.value, "value", "", "text that routers read for each shard of this worker, such as its address")
-	return g.Wrapper(c)
+	return wrapper.WithProgram(g, c)
 }
 
 func (o *shardFlags) check(a *command.Invocation, name string, program []string) error {
@@ -184,7 +185,7 @@ func (w *shardWorker) serve(ctx context.Context, t *shard.Term) error {
 
 	var result *child.Result
 	token := fmt.Sprint(t.Token().Zxid)
-	err := w.RunProgram(ctx, w.invocationIn(t.Session()), t.Session(), command.Hold{
+	err := w.RunProgram(ctx, w.invocationIn(t.Session()), t.Session(), wrapper.Hold{
 		What: fmt.Sprintf("shard %d of %q", t.Shard(), w.name), Ctx: t.Context(), Limit: ctx, Background: true,
 		Env: []string{
 			"COORD_SHARDS=" + w.name, fmt.Sprint("COORD_SHARD=", t.Shard()), fmt.Sprint("COORD_SHARD_COUNT=", w.count), "COORD_FENCING_TOKEN=" + token,

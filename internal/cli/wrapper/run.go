@@ -1,4 +1,4 @@
-package command
+package wrapper
 
 import (
 	"cmp"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/internal/cli/child"
+	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/internal/recipe"
 	"github.com/coord-kv/coord/op"
 )
@@ -28,7 +29,7 @@ type Hold struct {
 	Env     []string
 
 	// Optional:
-	Locks []ScriptLock                              // that can fence a write
+	Locks []command.ScriptLock                      // that can fence a write
 	Final bool                                      // the grant has had an effect that a second attempt would run into, so it isn't waited for again
 	Limit context.Context                           // stops the program when it ends, although nothing is lost
 	Stdin io.Reader                                 // for the program (default: that of this command)
@@ -43,7 +44,7 @@ type Hold struct {
 
 // RunProgram runs the program while t is held, releases t, and returns the result. If the session
 // was lost before the program could start, the error is no *Error, and makes Obtain begin again.
-func (w *WrapFlags) RunProgram(ctx context.Context, a *Invocation, s *coord.Session, t Hold, args []string) error {
+func (w *Flags) RunProgram(ctx context.Context, a *command.Invocation, s *coord.Session, t Hold, args []string) error {
 	release := func() error {
 		limited, cancel := a.Parting(ctx)
 		defer cancel()
@@ -53,7 +54,7 @@ func (w *WrapFlags) RunProgram(ctx context.Context, a *Invocation, s *coord.Sess
 	switch {
 	case ctx.Err() != nil:
 		release()
-		return Interrupted(ctx, "gave "+t.What+" back before anything ran")
+		return command.Interrupted(ctx, "gave "+t.What+" back before anything ran")
 	case s.Context().Err() != nil, t.Ctx.Err() != nil:
 		release()
 		return tooLateToRun(t, args[0])
@@ -99,7 +100,7 @@ func (w *WrapFlags) RunProgram(ctx context.Context, a *Invocation, s *coord.Sess
 	}
 	late = max(late, w.guard(s, t, p, reserve))
 	trouble := s.State().Err
-	r := AwaitProgram(p)
+	r := command.AwaitProgram(p)
 	if r.CtrlC {
 		<-ctx.Done() // so that a worker takes this end for an interruption, not for a failure
 	}
@@ -130,16 +131,16 @@ func (w *WrapFlags) RunProgram(ctx context.Context, a *Invocation, s *coord.Sess
 		return lost(t, args[0], r, gone)
 	}
 	if gone != nil {
-		a.Note("couldn't confirm the release of %s (%s). The end of the session releases it.", t.What, PartingReason(gone))
+		a.Note("couldn't confirm the release of %s (%s). The end of the session releases it.", t.What, command.PartingReason(gone))
 	}
 	if r.Code != 0 {
-		return &Error{Child: true, Silent: true, Code: r.Code, Err: fmt.Errorf("%s failed", args[0])}
+		return &command.Error{Child: true, Silent: true, Code: r.Code, Err: fmt.Errorf("%s failed", args[0])}
 	}
 	return nil
 }
 
 // sessionForProgram returns the variables and files by which the program learns of s.
-func sessionForProgram(a *Invocation, s *coord.Session, t Hold) (env []string, _ []child.Secret) {
+func sessionForProgram(a *command.Invocation, s *coord.Session, t Hold) (env []string, _ []child.Secret) {
 	if t.Background { // what it created in s would outlive it, and belong to its siblings too
 		return []string{"COORD_OUTER_SESSIONS=" + strings.Join(append(a.OuterSessions(), s.ID()), " ")}, nil
 	}
@@ -167,7 +168,7 @@ func awaitConfirmation(ctx context.Context, s *coord.Session) {
 func outOfTouch(late time.Duration, trouble error) error {
 	// An expired session has the refusal only in its text.
 	if trouble != nil && strings.Contains(trouble.Error(), op.Unauthenticated.String()) {
-		return fmt.Errorf("the members have refused the token for so long that somebody else may get it soon (%s)", Reason(trouble))
+		return fmt.Errorf("the members have refused the token for so long that somebody else may get it soon (%s)", command.Reason(trouble))
 	}
 	if late > time.Second {
 		return errors.New("this command stood still, or the machine slept, for so long that somebody else may have it by now")
@@ -179,7 +180,7 @@ func outOfTouch(late time.Duration, trouble error) error {
 // that nothing of it runs when another client can take its place. The program's supervisor measures this time, because
 // this process may be suspended or killed. guard returns after the program has ended, with the longest time for which
 // this process was suspended.
-func (w *WrapFlags) guard(s *coord.Session, t Hold, p *child.Process, reserve time.Duration) (late time.Duration) {
+func (w *Flags) guard(s *coord.Session, t Hold, p *child.Process, reserve time.Duration) (late time.Duration) {
 	limit := cmp.Or(t.Limit, context.Background())
 	lost, overdue := t.Ctx.Done(), limit.Done()
 	var until time.Time
@@ -210,7 +211,7 @@ func (w *WrapFlags) guard(s *coord.Session, t Hold, p *child.Process, reserve ti
 }
 
 func lost(t Hold, program string, r child.Result, gone error) error {
-	e := &Error{Child: true, Code: ExitLost, Next: t.See}
+	e := &command.Error{Child: true, Code: command.ExitLost, Next: t.See}
 	switch {
 	case r.Remains:
 		e.Err = fmt.Errorf("%s was lost while processes of %s ran, which couldn't be stopped", t.What, program)
@@ -227,15 +228,15 @@ func tooLateToRun(t Hold, program string) error {
 	if !t.Final {
 		return errNotStarted
 	}
-	return &Error{
-		Child: true, Code: ExitLost, Next: t.See, Err: fmt.Errorf("%s was lost before %s could start", t.What, program),
+	return &command.Error{
+		Child: true, Code: command.ExitLost, Next: t.See, Err: fmt.Errorf("%s was lost before %s could start", t.What, program),
 		Why: "the session was about to expire, because this command stood still or the service could not be reached",
 	}
 }
 
 // CannotRun returns the error for a program that couldn't be started, with the exit code of a shell.
 func CannotRun(program string, err error) error {
-	e := &Error{Child: true, Code: child.StartCode(err), Err: fmt.Errorf("couldn't run %s", program), Why: err.Error()}
+	e := &command.Error{Child: true, Code: child.StartCode(err), Err: fmt.Errorf("couldn't run %s", program), Why: err.Error()}
 	switch {
 	case errors.Is(err, exec.ErrDot): // usual on Windows, which searches the current directory before PATH
 		e.Why = "coord doesn't run a program from the current directory by its name alone"

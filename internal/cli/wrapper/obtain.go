@@ -1,10 +1,11 @@
-package command
+package wrapper
 
 import (
 	"context"
 	"errors"
 
 	"github.com/coord-kv/coord/coord"
+	"github.com/coord-kv/coord/internal/cli/command"
 )
 
 // Acquisition says how a command gets something, and what it does with it.
@@ -19,7 +20,7 @@ var errNotStarted = errors.New("the session was lost before the program could st
 
 // Obtain opens a session, and gets and uses c. If the session is lost before a program has started, for example in a long
 // outage, Obtain begins again in a new session, until --wait is over.
-func (w *WrapFlags) Obtain(ctx context.Context, a *Invocation, c Acquisition) error {
+func (w *Flags) Obtain(ctx context.Context, a *command.Invocation, c Acquisition) error {
 	opening, giveUp := context.WithCancel(ctx)
 	defer giveUp()
 	waiting := ctx
@@ -52,17 +53,17 @@ func (w *WrapFlags) Obtain(ctx context.Context, a *Invocation, c Acquisition) er
 	case err == nil:
 		return result
 	case ctx.Err() != nil:
-		return Interrupted(ctx, "opened no session")
+		return command.Interrupted(ctx, "opened no session")
 	case waiting.Err() != nil:
-		return NotReached(waiting.Err(), "open a new session before "+a.WaitFlag()+" was over")
+		return command.NotReached(waiting.Err(), "open a new session before "+a.WaitFlag()+" was over")
 	}
-	return NotReached(err, "open a session")
+	return command.NotReached(err, "open a session")
 }
 
 // WaitsForItself returns the error of a command that needs what one of the OuterSessions holds.
 func WaitsForItself(what string) error {
-	return &Error{
-		Code: ExitWrapper, Err: errors.New("this command already runs under " + what), Why: "it would wait for itself",
+	return &command.Error{
+		Code: command.ExitWrapper, Err: errors.New("this command already runs under " + what), Why: "it would wait for itself",
 		Next: "run the program directly, or use another name",
 	}
 }

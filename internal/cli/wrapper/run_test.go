@@ -1,4 +1,4 @@
-package command
+package wrapper
 
 import (
 	"context"
@@ -16,6 +16,7 @@ import (
 
 	"github.com/coord-kv/coord/coord"
 	"github.com/coord-kv/coord/coord/coordtest"
+	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
@@ -30,6 +31,19 @@ func TestOutOfTouch(t *testing.T) {
 	if got := outOfTouch(time.Minute, nil).Error(); !regexp.MustCompile(`stood still.* by now$`).MatchString(got) {
 		t.Errorf("too late: %s", got)
 	}
+}
+
+func invocationFor(t *testing.T, cluster *coordtest.Cluster, out io.Writer) *command.Invocation {
+	g := command.NewGlobals(command.Stdio{Out: out, Err: io.Discard}, nil)
+	c := g.WithFlags(&cobra.Command{})
+	c.SetContext(command.WithClientOptions(t.Context(), coord.WithDialer(cluster.Dialer())))
+	if err := c.ParseFlags([]string{"--endpoints", strings.Join(cluster.Endpoints(), ","), "--timeout", "1m", "--quiet"}); err != nil {
+		t.Fatal(err)
+	}
+	if err := g.Prepare(c); err != nil {
+		t.Fatal(err)
+	}
+	return &command.Invocation{Globals: g, Cmd: c}
 }
 
 // TestLostBeforeStart: no program is started under a session that is about to expire. The command waits again in a new
@@ -51,12 +65,8 @@ func TestLostBeforeStart(t *testing.T) {
 			}
 
 			var out strings.Builder
-			a := &Invocation{Cmd: &cobra.Command{}, Globals: &Globals{
-				Timeout: time.Minute, Quiet: true, Endpoints: cluster.Endpoints(), extra: []coord.Option{coord.WithDialer(cluster.Dialer())},
-			}}
-			a.Cmd.SetContext(t.Context())
-			a.IO.Out, a.IO.Err = &out, io.Discard
-			w := &WrapFlags{ttl: 600 * time.Millisecond}
+			a := invocationFor(t, cluster, &out)
+			w := &Flags{ttl: 600 * time.Millisecond}
 			setShortestTTL(w.ttl)
 			grants := 0
 			releases := 0
@@ -77,7 +87,7 @@ func TestLostBeforeStart(t *testing.T) {
 				},
 			})
 			want := `2 2 "ran\n" <nil>`
-			if e, ok := err.(*Error); ok && final && e.Code == ExitLost {
+			if e, ok := err.(*command.Error); ok && final && e.Code == command.ExitLost {
 				want, err = `1 1 "" lock "a" was lost before echo could start`, e.Err
 			} else if final {
 				want = "exit code 123"
@@ -90,7 +100,7 @@ func TestLostBeforeStart(t *testing.T) {
 }
 
 func TestProgramInCurrentDirectory(t *testing.T) {
-	e, _ := errors.AsType[*Error](CannotRun("job.bat", &exec.Error{Name: "job.bat", Err: exec.ErrDot}))
+	e, _ := errors.AsType[*command.Error](CannotRun("job.bat", &exec.Error{Name: "job.bat", Err: exec.ErrDot}))
 	if want := "write ." + string(os.PathSeparator) + "job.bat"; e.Next != want {
 		t.Errorf("the advice is %q, want %q", e.Next, want)
 	}

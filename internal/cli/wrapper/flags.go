@@ -1,4 +1,4 @@
-package command
+package wrapper
 
 import (
 	"context"
@@ -12,11 +12,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/coord-kv/coord/internal/cli/child"
+	"github.com/coord-kv/coord/internal/cli/command"
 	"github.com/coord-kv/coord/op"
 )
 
-// WrapFlags are the flags of commands that run a program while they hold something.
-type WrapFlags struct {
+// Flags are the flags of commands that run a program while they hold something.
+type Flags struct {
 	ttl, grace, MaxWait time.Duration
 	NotGot              int
 	Holder              string // name for people
@@ -24,15 +25,15 @@ type WrapFlags struct {
 }
 
 // AddTo adds the flags to c. nameFlag is the flag for the name of the holder.
-func (w *WrapFlags) AddTo(c *cobra.Command, nameFlag, nameHelp string) {
+func (w *Flags) AddTo(c *cobra.Command, nameFlag, nameHelp string) {
 	f := c.Flags()
 	f.DurationVar(&w.MaxWait, "wait", 0, "maximum time to wait (default: no limit)")
-	f.IntVarP(&w.NotGot, "conflict-exit-code", "E", ExitNotAcquired, "exit code if the wait ends without success; use -E 0 -q to skip silently")
+	f.IntVarP(&w.NotGot, "conflict-exit-code", "E", command.ExitNotAcquired, "exit code if the wait ends without success; use -E 0 -q to skip silently")
 	w.AddWithoutWait(c, nameFlag, nameHelp)
 }
 
 // AddWithoutWait is AddTo for a command that never gives up waiting.
-func (w *WrapFlags) AddWithoutWait(c *cobra.Command, nameFlag, nameHelp string) {
+func (w *Flags) AddWithoutWait(c *cobra.Command, nameFlag, nameHelp string) {
 	f := c.Flags()
 	f.DurationVar(&w.ttl, "ttl", op.DefaultSessionTimeout, "how long the lock (or leadership, item, membership) is kept if this command is killed or cut off")
 	f.DurationVar(&w.grace, "grace", child.DefaultGrace, "time between SIGTERM and SIGKILL")
@@ -41,23 +42,23 @@ func (w *WrapFlags) AddWithoutWait(c *cobra.Command, nameFlag, nameHelp string) 
 }
 
 // TTL returns the value of --ttl.
-func (w *WrapFlags) TTL() time.Duration { return w.ttl }
+func (w *Flags) TTL() time.Duration { return w.ttl }
 
 // Grace returns the value of --grace.
-func (w *WrapFlags) Grace() time.Duration { return w.grace }
+func (w *Flags) Grace() time.Duration { return w.grace }
 
 // CheckFlags returns a usage error for invalid flags.
-func (w *WrapFlags) CheckFlags(c *cobra.Command) error {
+func (w *Flags) CheckFlags(c *cobra.Command) error {
 	for name, d := range map[string]time.Duration{"wait": w.MaxWait, "grace": w.grace} {
 		if d < 0 {
-			return UsageError(c, fmt.Errorf("--%s %s: use 0 or more", name, d))
+			return command.UsageError(c, fmt.Errorf("--%s %s: use 0 or more", name, d))
 		}
 	}
-	if err := CheckTTL("ttl", w.ttl); err != nil {
-		return UsageError(c, err)
+	if err := command.CheckTTL("ttl", w.ttl); err != nil {
+		return command.UsageError(c, err)
 	}
 	if w.NotGot < 0 || w.NotGot > 255 {
-		return UsageError(c, fmt.Errorf("--conflict-exit-code %d: use 0 to 255", w.NotGot))
+		return command.UsageError(c, fmt.Errorf("--conflict-exit-code %d: use 0 to 255", w.NotGot))
 	}
 	if w.Holder == "" {
 		w.Holder = uniqueName()
@@ -73,7 +74,7 @@ func (w *WrapFlags) CheckFlags(c *cobra.Command) error {
 
 // CheckProgram is for a worker, which must not take work that it can't do. CheckFlags looks only
 // for programs in PATH, because the file of another one may appear while a command waits.
-func (w *WrapFlags) CheckProgram(args []string) error {
+func (w *Flags) CheckProgram(args []string) error {
 	if len(args) == 0 || w.shell {
 		return nil
 	}
@@ -91,7 +92,7 @@ func uniqueName() string {
 }
 
 // Limited returns ctx, which also ends after MaxWait if the wait has a limit.
-func (w *WrapFlags) Limited(ctx context.Context, a *Invocation) (context.Context, context.CancelFunc) {
+func (w *Flags) Limited(ctx context.Context, a *command.Invocation) (context.Context, context.CancelFunc) {
 	if a.Cmd.Flags().Changed("wait") || w.MaxWait > 0 {
 		return context.WithTimeout(ctx, w.MaxWait)
 	}
