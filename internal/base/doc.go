@@ -1,11 +1,11 @@
-// Package base groups the helpers that know nothing of coord, and could be libraries of their own:
+// Package base groups the helpers that know nothing of coord's data or protocols:
 //
 //	atomicfile replaces a file, so that a crash leaves the old content or the new
 //	certs      reads, reloads and creates TLS certificates
 //	datafile   parses the YAML, JSON and .env files that users write
 //	iolock     a lock that may be held during I/O
-//	kerberos   checks a Kerberos login, with only a keytab
 //	lazy       compiles a regular expression at its first use
+//	manual     words a reference to a page of the manual
 //	memnet     a listener for connections within the process
 //	memory     finds out how much memory the process may use, and keeps it below that
 //	phrase     words quantities and lists for messages
@@ -14,7 +14,6 @@
 //	suspend    measures the time in which the machine sleeps
 //	units      reads durations, sizes and counts as people write them
 //	userfile   reads files that users write, in the encodings that editors and other programs use
+//	vfs        the file system, and one in memory that simulates power failures
 //	wakeup     sleeps until a context ends, and wakes a goroutine without blocking
-//
-// This group may import no other package of coord.
 package base

@@ -15,6 +15,4 @@
 //	child       runs such a program under a supervisor
 //	valuefile   reads the file of "coord config set -f" in each of its formats
 //	doctor      derives the findings of "coord doctor" from the health and the vitals of the members
-//
-// This group may import all other groups, and the Go client. Only cmd/coord imports it.
 package cli

@@ -1,22 +1,3 @@
-// Package frontend has what every front end of a member needs, whatever protocol it speaks: who its clients are, how much
-// each of them may use, and whether the member takes requests. It knows no protocol, route or recipe. The
-// member itself is a [Backend].
-//
-// A front end takes these steps:
-//
-//  1. Accept connections from a [Listener]. It refuses clients that have too many, and delays those that connect too fast.
-//     Closing a connection frees its place.
-//  2. Find out who the client is: [CallerAt] its address, and whatever it proves with a certificate or a
-//     password ([Frontend.Login]).
-//  3. For each request, take what it needs from the pools of the [Frontend], and give it back when the request ends.
-//     While a slow client keeps a state or its values, say so with [Frontend.Hold].
-//     Prepare large amounts of events with [Frontend.CatchUp].
-//  4. When [Frontend.Draining] is closed, end the requests that wait for something, and refuse new ones.
-//  5. While [Frontend.Stale] returns an error, end sessions' connections and whatever follows changes, so that the clients go to
-//     other members. Reads that accept an older state continue. ZooKeeper's clients stay while their sessions are safe.
-//
-// Front ends that share a Frontend also share its pools, so a client can't get more by using several protocols. [Pool] and
-// [Listener] work without a Frontend too: internal/dns has limits of its own.
 package frontend
 
 import (

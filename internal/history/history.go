@@ -1,5 +1,3 @@
-// Package history defines the records of a member's journal, and how front ends read them. Package journal stores the records,
-// and package versions turns them into older states.
 package history
 
 import (

@@ -9,6 +9,4 @@
 //	cluster   three members in memory, whose links, processes and clocks the lab controls
 //	check     the checkers of the consistency models; test/check has those of all other guarantees
 //	ui        the page
-//
-// This group may import api, and all groups except cli and server.
 package lab

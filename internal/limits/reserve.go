@@ -1,9 +1,3 @@
-// Package limits has the rule that all limits on stored data follow: a limit refuses new work, and never what finishes, frees or
-// inspects. The limits are max-data, the disk, quotas, and those of stored responses.
-//
-// The state machine finds the [Purpose] of a request by trying it (fsm/purpose.go). A request that isn't new work, but needs
-// room, takes it from a reserve beyond the limit. Decisions about quotas and stored responses depend on this file, so a change
-// needs a new state version.
 package limits
 
 // Purpose is what a request does. A higher one may use more of a reserve, so that no number of lower ones can keep it from

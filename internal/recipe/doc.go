@@ -25,5 +25,5 @@
 // operations can change their effect. A comment "Recognised by" names the files that do so. See
 // "How members recognise recipes" in docs/internals/architecture.md.
 //
-// This group may import protocol, watch and op. Only recipetest imports fsm.
+// Only recipetest imports fsm.
 package recipe

@@ -25,8 +25,5 @@
 // Below it:
 //
 //	config   the table of a member's options, from which flags, variables, file keys and their page are made
-//	gcpace   paces the garbage collector of the process
 //	spool    writes the log in the background, so that no member waits for standard error
-//
-// This group may import api, and all groups except cli and lab.
 package server

@@ -19,7 +19,7 @@
 //
 // # From export to import
 //
-//  1. The member makes a Source of one state ([FromState]), or of an older one (package versions).
+//  1. The member makes a Source of one state ([FromView]), or of an older one (package versions).
 //     [ForRestore], [Source.WithPrefixQuotas] and [Source.WithoutZooKeeper] add or remove fields.
 //  2. [Check] walks the subtree once, so that a refusal comes before the response begins. [Write]
 //     then writes the file, with constant memory.
@@ -70,7 +70,7 @@
 // Export:
 //
 //	treefile.go  Node, Source and relative paths
-//	state.go     the Source of a member's state
+//	state.go     the Source of a member's state; view.go reads it from a view
 //	restore.go   the sequence numbers and delays that a restore needs
 //	write.go     the encoders for YAML and JSON
 //

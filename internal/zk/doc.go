@@ -1,6 +1,13 @@
 // Package zk serves ZooKeeper's wire protocol. The state machine decides like ZooKeeper, so the work here is order, time,
 // limits and access. docs/zookeeper.md describes the port for its users.
 //
+// The rest of ZooKeeper's support is below this package, except its encoding
+// (internal/protocol/jute):
+//
+//	kerberos  checks a Kerberos login, with only a keytab
+//	zkmove    the move from ZooKeeper and back: import, standby, export, and the steps of move.sh
+//	zkclient  the least that a client of ZooKeeper's protocol needs, for the import and for tests
+//
 // # The way of a request
 //
 //	socket → inbox (input.go) → queue (queue.go) → output (output.go) → socket

@@ -16,6 +16,7 @@ const architecture = "../../docs/images/packages.svg"
 type diagram struct {
 	boxes  map[string][]string // packages of each box, which contains those below them too
 	arrows map[string][]string // boxes that an arrow leads to from each box
+	depth  map[string]float64  // how far down each box stands
 }
 
 // readDiagram reads the picture itself, so that the test also fails if it wasn't drawn again after a change of its source.
@@ -27,19 +28,24 @@ func readDiagram(t *testing.T) diagram {
 	}
 	var picture struct {
 		Shapes []struct {
-			Title string   `xml:"title"`
-			Lines []string `xml:"text"`
+			Title string `xml:"title"`
+			Lines []struct {
+				Text string  `xml:",chardata"`
+				Y    float64 `xml:"y,attr"`
+			} `xml:"text"`
 		} `xml:"g>g"`
 	}
 	if err := xml.Unmarshal(text, &picture); err != nil {
 		t.Fatal(err)
 	}
-	d := diagram{map[string][]string{}, map[string][]string{}}
+	d := diagram{map[string][]string{}, map[string][]string{}, map[string]float64{}}
 	for _, shape := range picture.Shapes {
 		if from, to, ok := strings.Cut(shape.Title, "->"); ok {
 			d.arrows[from] = append(d.arrows[from], to)
-		} else {
-			d.boxes[shape.Title] = shape.Lines
+		}
+		for _, line := range shape.Lines {
+			d.boxes[shape.Title] = append(d.boxes[shape.Title], line.Text)
+			d.depth[shape.Title] = line.Y
 		}
 	}
 	return d
@@ -57,9 +63,29 @@ func (d diagram) box(path string) string {
 	return ""
 }
 
-// reaches reports whether a path of arrows leads from one box to another. There must be no cycle.
+// reaches reports whether a path of arrows leads from one box to another.
 func (d diagram) reaches(from, to string) bool {
-	return from == to || slices.ContainsFunc(d.arrows[from], func(next string) bool { return d.reaches(next, to) })
+	return from == to || slices.ContainsFunc(d.arrows[from], func(next string) bool {
+		return d.depth[next] > d.depth[from] && d.reaches(next, to) // a cycle has an arrow upwards
+	})
+}
+
+// TestArrowsPointDown also rules out cycles between the boxes.
+func TestArrowsPointDown(t *testing.T) {
+	d := readDiagram(t)
+	for from, targets := range d.arrows {
+		for _, to := range targets {
+			if d.depth[to] <= d.depth[from] {
+				t.Errorf("%s: the arrow from %s to %s doesn't point down", architecture, from, to)
+			}
+		}
+	}
+
+	for _, frontEnd := range []string{"internal/zk", "internal/dns"} {
+		if d.depth[d.box(frontEnd)] != d.depth[d.box("api")] {
+			t.Errorf("%s: %s isn't on the floor of api", architecture, frontEnd)
+		}
+	}
 }
 
 // TestDiagram: in the packages that the command consists of, every import follows the arrows of the diagram, and every
@@ -94,17 +120,14 @@ func TestDiagram(t *testing.T) {
 	}
 }
 
-// TestGroups: each folder of internal is a group. Its doc.go names every folder below it, and says what it may import.
+// TestGroups: api, session and each folder of internal have a doc.go that names the folders below.
 func TestGroups(t *testing.T) {
 	groups, err := filepath.Glob("../../internal/*")
 	if err != nil || len(groups) == 0 {
 		t.Fatal("there are no groups: ", err)
 	}
-	for _, group := range groups {
+	for _, group := range append(groups, "../../api", "../../session") {
 		comment := parse(t, filepath.Join(group, "doc.go")).Doc.Text()
-		if !strings.Contains(comment, "This group may import") {
-			t.Errorf("%s/doc.go doesn't say what the group may import", group)
-		}
 		entries, err := os.ReadDir(group)
 		if err != nil {
 			t.Fatal(err)
@@ -117,12 +140,14 @@ func TestGroups(t *testing.T) {
 	}
 }
 
-// TestNamedFiles: the files and folders that the pages for contributors name exist.
+// TestNamedFiles: the files and folders that the pages and maps for contributors name exist.
 func TestNamedFiles(t *testing.T) {
 	pages, _ := filepath.Glob("../../docs/internals/*.md")
 	adrs, _ := filepath.Glob("../../docs/adr/*.md")
-	path := regexp.MustCompile("[` ](?:\\./)?((?:api|cmd|coord|fsm|internal|op|session|test|watch)(?:/[a-z0-9_-]+)+(?:\\.go)?)[` ]")
-	for _, page := range slices.Concat(pages, adrs, []string{"../../CONTRIBUTING.md", "../check/README.md"}) {
+	maps, _ := filepath.Glob("../../internal/*/doc.go")
+	others := []string{"../../CONTRIBUTING.md", "../check/README.md", "../../api/doc.go", "../../session/doc.go"}
+	path := regexp.MustCompile("[` (](?:\\./)?((?:api|cmd|coord|fsm|internal|op|session|test|watch)(?:/[a-z0-9_-]+)+(?:\\.go)?)[` ,;)\n]")
+	for _, page := range slices.Concat(pages, adrs, maps, others) {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
