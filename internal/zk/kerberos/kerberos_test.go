@@ -340,7 +340,7 @@ func TestParseKeys(t *testing.T) {
 			got = fmt.Sprint(len(keys.all), " keys")
 		}
 		if !strings.Contains(got, want) {
-			t.Errorf("%s: %s", service, got)
+			t.Errorf("for the service %s, got %s, want %s", service, got, want)
 		}
 	}
 }

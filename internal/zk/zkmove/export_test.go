@@ -36,7 +36,7 @@ func TestExportKeepsEverything(t *testing.T) {
 		t.Fatal(name, err, r)
 	}
 	if !strings.Contains(findings(r, Warning), "jute.maxbuffer") || !strings.Contains(findings(r, Differs), "1 session") {
-		t.Errorf("%+v", r)
+		t.Errorf("the report is %+v, want findings about jute.maxbuffer and 1 session", r)
 	}
 	back, _, err := Import(t.Context(), dirs, Options{SnapshotOnly: true})
 	if err != nil || !reflect.DeepEqual(nodes(back), nodes(m)) || back.Counts().Sessions != 3 || back.May("/locks/x/below", nil, op.Read) {
@@ -69,7 +69,7 @@ func TestExportListsLosses(t *testing.T) {
 		t.Fatal(err)
 	}
 	if back, r, err := Import(t.Context(), dirs, Options{SnapshotOnly: true}); err != nil || nodes(back)["/full/held"] != "" || r.Sessions != 1 {
-		t.Errorf("%v, %+v", err, r)
+		t.Errorf("Import = %v, %+v, want 1 session and no /full/held", err, r)
 	}
 }
 
@@ -128,7 +128,7 @@ func TestExportFitsTheServer(t *testing.T) {
 		c.options.Replace, c.options.Check = true, true
 		written, r, err := Export(t.Context(), m, c.to, c.options)
 		if written != "" || (err == nil) != (c.lists == "") || !strings.Contains(findings(r, CannotHold), c.lists) {
-			t.Errorf("%s: %v, %+v", name, err, r)
+			t.Errorf("%s: Export = %v, %+v, want no file, and a finding with %q", name, err, r, c.lists)
 		}
 		c.options.Force, c.options.Check = true, false
 		if _, _, err := Export(t.Context(), m, c.to, c.options); err != nil {
@@ -137,7 +137,7 @@ func TestExportFitsTheServer(t *testing.T) {
 		back, _, err := Import(t.Context(), c.to, Options{SnapshotOnly: true})
 		kind := func(path string) op.NodeKind { return back.Read(&op.Get{Path: path}, super).Stat.Kind }
 		if err != nil || kind("/ttl") != c.ttl || kind("/lock") != c.container {
-			t.Errorf("%s: %v, %v", name, err, nodes(back))
+			t.Errorf("%s: got %v, %v, want the kinds %v and %v", name, err, nodes(back), c.ttl, c.container)
 		}
 		if logs, err := os.ReadDir(c.to.Logs); err != nil || (len(logs) > 0 && c.to.Logs != c.to.Snapshots) {
 			t.Errorf("%s: the directory of the logs must exist, and be empty: %v, %v", name, logs, err)

@@ -107,7 +107,7 @@ func importSample(t testing.TB, o Options) (*fsm.Machine, *Report) {
 func TestImport(t *testing.T) {
 	m, r := importSample(t, Options{})
 	if !r.DigestMatches || r.Zxid != sampleZxid || r.Nodes != 13 || r.ShortestTimeout != 20*time.Minute || findings(r, Warning) != "" {
-		t.Errorf("%+v", r)
+		t.Errorf("the report is %+v, want the sample's figures and no warning", r)
 	}
 	get := func(path string) op.Result { return m.Read(&op.Get{Path: path}, super) }
 	if app := get("/app"); string(app.Data) != "last" || app.Stat.Version != 31 || app.Stat.Mzxid != sampleZxid || get("/app/null").Data != nil {
@@ -122,14 +122,14 @@ func TestImport(t *testing.T) {
 	s, _ := m.Session(sampleSession)
 	if at, _ := jute.ImportedAt(s.Metadata); fmt.Sprintf("%x", jute.Password(sampleSession)) != samplePassword ||
 		s.Secret != jute.HashPassword(jute.Password(sampleSession)) || at != sampleZxid || s.EphemeralCount() != 1 {
-		t.Errorf("%+v", s)
+		t.Errorf("the session is %+v, want the sample's password, zxid and one node", s)
 	}
 	if u, _ := m.Usage("/app"); u.Quota != (op.Quota{SoftCount: 50}) {
-		t.Errorf("%+v", u)
+		t.Errorf("/app has %+v, want a soft quota of 50 nodes", u)
 	}
 	m, _ = importSample(t, Options{NoSessions: true, HardQuotas: true})
 	if u, _ := m.Usage("/app"); u.Quota != (op.Quota{HardCount: 50}) || m.Counts().Sessions+m.Counts().Nodes[op.Ephemeral] > 0 {
-		t.Errorf("%+v, %+v", u, m.Counts())
+		t.Errorf("got %+v and %+v, want a hard quota of 50 nodes, and no sessions", u, m.Counts())
 	}
 }
 
@@ -280,7 +280,7 @@ func TestCloseSessionWithoutPaths(t *testing.T) {
 			t.Fatal(err)
 		}
 		if lock := m.Read(&op.Get{Path: "/lock"}, super).Stat; lock.NumChildren != 0 || lock.Pzxid != 0x31 || m.Alive(sampleSession) {
-			t.Errorf("%+v", lock)
+			t.Errorf("/lock has %+v, want no children, the pzxid 0x31, and an ended session", lock)
 		}
 	}
 }
@@ -344,10 +344,10 @@ func TestFindings(t *testing.T) {
 	} {
 		m, r, err := Import(t.Context(), c.source, Options{})
 		if (err != nil) != (c.kind == CannotHold) || !strings.Contains(findings(r, c.kind), c.text) {
-			t.Errorf("%s: %v, %.2000v", c.text, err, fmt.Sprint(r))
+			t.Errorf("Import = %v, %.2000v, want a finding with %q", err, fmt.Sprint(r), c.text)
 		}
 		if err == nil && m.Counts().DataBytes > m.Limits().DataBytes {
-			t.Errorf("%s: %+v", c.text, m.Limits())
+			t.Errorf("%s: the data exceeds the limits %+v", c.text, m.Limits())
 		}
 	}
 }

@@ -82,12 +82,12 @@ func TestImportUsesTheNewestServer(t *testing.T) {
 	synced.write("snapshot.31", synced.file(newestSnapshot)) // from the leader, so its logs end earlier
 	for _, all := range []Servers{{behind.Dirs, synced.Dirs, ahead.Dirs}, {ahead.Dirs, synced.Dirs, behind.Dirs}} {
 		if _, r, err := Import(t.Context(), all, Options{}); err != nil || r.Zxid != 0x31 || r.Newest != ahead.Snapshots {
-			t.Errorf("%v, %+v", err, r)
+			t.Errorf("Import = %v, %+v, want the zxid 0x31 of the server that is ahead", err, r)
 		}
 	}
 	behind.write(epochFile, []byte("0"))
 	if _, r, err := Import(t.Context(), Servers{behind.Dirs}, Options{}); err != nil || !strings.Contains(findings(r, Warning), "one server of an ensemble") {
-		t.Errorf("%v, %+v", err, r)
+		t.Errorf("Import = %v, %+v, want a warning about the ensemble", err, r)
 	}
 }
 

@@ -274,7 +274,7 @@ func (x *trial) sameAs(d Dirs) {
 		x.Fatalf("got %v\nwant %v", got, want)
 	}
 	if s := x.m.Standby(0); s.Digest != op.DigestMatches || s.Zxid != want.ImportedAt() {
-		x.Fatalf("%+v", s)
+		x.Fatalf("the standby is %+v, want a matching digest at %v", s, want.ImportedAt())
 	}
 }
 
@@ -476,7 +476,7 @@ func TestStandbyNeedsAMajority(t *testing.T) {
 			x := newTrial(t, 1)
 			c(x, x.servers[0], x.servers[1])
 			if s := x.m.Standby(0); s.State != op.StandbyOpening {
-				t.Errorf("%+v", s)
+				t.Errorf("the standby is %+v, want it to be opening", s)
 			}
 		})
 	}
@@ -493,14 +493,14 @@ func TestFailedAttemptLeavesNoFence(t *testing.T) {
 	a.running = false
 	x.open()
 	if s := x.settle(x.servers...); !a.fenced() || s.Servers[0].State != op.ServerFinal || x.servers[2].fenced() {
-		t.Fatalf("%+v", s)
+		t.Fatalf("the standby is %+v, want the first server fenced and final, and the third not fenced", s)
 	}
 	x.m.Apply(&op.Batch{Age: 60_000}) // whoever began the attempt is gone
 	a.follower = nil
 	s := x.settle(x.servers...)
 	x.expect(s, op.StandbyFollowing, "")
 	if a.fenced() || slices.ContainsFunc(s.Servers, func(s op.StandbyServer) bool { return s.Fenced }) || !x.servers[1].fenced() {
-		t.Fatalf("%+v", s)
+		t.Fatalf("the standby is %+v, want a fence only on the second server, and none in the status", s)
 	}
 }
 
@@ -572,7 +572,7 @@ func TestOnlyAdministratorsReplay(t *testing.T) {
 	x := newTrial(t, 1)
 	for _, o := range []op.Op{&op.Replay{Server: 1, Source: "a"}, &op.OpenStandby{Within: time.Second}} {
 		if err := x.m.Apply(&op.Batch{Requests: []*op.Request{{Op: o}}}).Results[0].Err; err == nil || err.Code != op.Denied {
-			t.Errorf("%s: %v", o.Verb(), err)
+			t.Errorf("%s failed with %v, want denied", o.Verb(), err)
 		}
 	}
 	x.m, _ = importSample(t, Options{})
@@ -601,7 +601,7 @@ func TestReadVoter(t *testing.T) {
 			got = fmt.Sprintf("%d of %d, %d needed", v.ID, v.Voters, v.Needed)
 		}
 		if !strings.Contains(got, want) {
-			t.Errorf("%q: %s", cfg, got)
+			t.Errorf("for %q, got %s, want %s", cfg, got, want)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func TestReplayed(t *testing.T) {
 		}
 		var o replayed
 		if _, err := fmt.Sscan(line, &o.from, &o.command, &o.accident, &o.before, &o.server); err != nil {
-			t.Fatalf("%q: %v", line, err)
+			t.Fatalf("can't read the line %q: %v", line, err)
 		}
 		outcomes := map[string]bool{}
 		for seed := range uint64(50) {
