@@ -14,7 +14,8 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// readBody reads the whole body. Only after that can net/http notice that the client has disconnected.
+// readBody reads the whole body. Only after that can net/http notice that the client has
+// disconnected.
 func (c *call) readBody() error {
 	if c.r.ContentLength == 0 || c.r.Body == http.NoBody {
 		return nil
@@ -36,8 +37,9 @@ func (c *call) readBody() error {
 	return err
 }
 
-// unreadBodyTime is how long a response waits for a body that the server doesn't read. Clients often send the whole body before
-// they read the response, so net/http first reads up to 256 KiB of it. Without a deadline, it could wait for ever.
+// unreadBodyTime is how long a response waits for a body that the server doesn't read. Clients
+// often send the whole body before they read the response, so net/http first reads up to 256 KiB of
+// it. Without a deadline, it could wait for ever.
 const unreadBodyTime = time.Second
 
 // limitUnreadBody sets this deadline. net/http sets a new one for the next request.
@@ -71,8 +73,8 @@ func (c *call) bodyLimit() (int64, error) {
 	return limit, nil
 }
 
-// readAll reads the body within BodyTimeout. Then it removes the deadline, because net/http continues to read, to notice a client
-// that disconnects.
+// readAll reads the body within BodyTimeout. Then it removes the deadline, because net/http
+// continues to read, to notice a client that disconnects.
 func (c *call) readAll(limit int64) ([]byte, error) {
 	rc := http.NewResponseController(c.w)
 	rc.SetReadDeadline(time.Now().Add(c.s.limits.BodyTimeout))
@@ -85,8 +87,8 @@ func (c *call) readAll(limit int64) ([]byte, error) {
 	return body, nil
 }
 
-// shortBody is the maximum length of a body whose buffer is allocated before the body arrives. A client that sends nothing takes
-// as much memory anyway.
+// shortBody is the maximum length of a body whose buffer is allocated before the body arrives. A
+// client that sends nothing takes as much memory anyway.
 const shortBody = 1024
 
 func (c *call) receive(limit int64) ([]byte, error) {

@@ -15,8 +15,8 @@
 //
 // [New] makes a [Server]. [Server.Serve] serves it, or another http.Server does with
 // [Server.Handler]. Each request is checked (host, origin, limits, parameters, session secret),
-// becomes one op.Op or one read of a view, and its result is written as JSON. Only the state machine
-// decides whether a request may take effect.
+// becomes one op.Op or one read of a view, and its result is written as JSON. Only the state
+// machine decides whether a request may take effect.
 //
 // Guarantees: docs/api-rules.md and the OpenAPI document describe every response; the tests compare
 // them. Every error is a problem document with a known code, an outcome (refused, decided or

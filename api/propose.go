@@ -10,8 +10,8 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// do executes o for the caller, with the checks that Coord-Fencing-Token asks for. All parameters of the query must have been
-// read before.
+// do executes o for the caller, with the checks that Coord-Fencing-Token asks for. All parameters
+// of the query must have been read before.
 func (c *call) do(o op.Op) (*op.Result, error) {
 	var guard op.SessionID
 	if id, ok := strings.CutSuffix(c.r.Header.Get("Coord-Session"), ";guard"); ok && guard.UnmarshalText([]byte(id)) == nil {
@@ -78,8 +78,9 @@ func (c *call) submit(ctx context.Context, r *op.Request) *op.Result {
 	return handler.Submit(ctx, c.s.backend, c.s.guard, &c.who, r)
 }
 
-// withCurrent adds the stat of the existing node to a node_exists error, if the caller may read the node. This member has applied
-// the request, so its state has the node unless the node has been deleted since.
+// withCurrent adds the stat of the existing node to a node_exists error, if the caller may read the
+// node. This member has applied the request, so its state has the node unless the node has been
+// deleted since.
 func (c *call) withCurrent(res *op.Result) *op.Result {
 	if res.Err.Code != op.NodeExists || res.Err.Stat != nil {
 		return res

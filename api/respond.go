@@ -33,8 +33,8 @@ func (c *call) respondBytes(status int, body []byte) {
 
 func (c *call) respondJSON(status int, v any) { c.respondBytes(status, opjson.Marshal(v)) }
 
-// countedBody is the maximum length of a body for which net/http sets Content-Length itself. That costs less than setting the
-// header.
+// countedBody is the maximum length of a body for which net/http sets Content-Length itself. That
+// costs less than setting the header.
 const countedBody = 2048
 
 func (c *call) write(status int, contentType []string, body []byte) {
@@ -52,7 +52,8 @@ func (c *call) writeHeader(status int, contentType []string, length int) {
 	c.w.WriteHeader(status)
 }
 
-// allowWrite sets a new deadline for the next write. The deadline that net/http has set may have passed.
+// allowWrite sets a new deadline for the next write. The deadline that net/http has set may have
+// passed.
 func (c *call) allowWrite() {
 	http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(c.s.limits.WriteTimeout))
 }

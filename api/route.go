@@ -87,7 +87,8 @@ func bySpec(routes []route) map[*spec.Info]*route {
 	return all
 }
 
-// newRoute returns a route that reads the parameters of a request into a new structure, and passes it to serve.
+// newRoute returns a route that reads the parameters of a request into a new structure, and passes
+// it to serve.
 func newRoute(i *spec.Info, metric string, newIn func() any, serve func(c *call, in any) error) route {
 	b := bind.NewBinding(i)
 	rt := route{label: metric, spec: i}

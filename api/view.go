@@ -6,8 +6,8 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// view returns a state that is as fresh as the caller asks, and sets the headers that show how fresh it is. All parameters of the
-// query must have been read before.
+// view returns a state that is as fresh as the caller asks, and sets the headers that show how
+// fresh it is. All parameters of the query must have been read before.
 func (c *call) view() (*fsm.View, error) {
 	o := c.readOptions()
 	c.refuseFence("guards writes only")

@@ -27,8 +27,8 @@ func exceeds(e *op.Error, l limit) string {
 	return fmt.Sprintf(l.counted+", and the limit %s is %d", e.Have, l.name, e.Limit)
 }
 
-// NameLimit returns res, the result of o. If its error is about a limit and has no text, it returns a copy that names the limit.
-// If an ACL has denied o, the copy names that ACL.
+// NameLimit returns res, the result of o. If its error is about a limit and has no text, it returns
+// a copy that names the limit. If an ACL has denied o, the copy names that ACL.
 func NameLimit(b frontend.Backend, who *access.Caller, o op.Op, res *op.Result) *op.Result {
 	res = nameACL(o, res)
 	if res.Err == nil || res.Err.Detail != "" || (res.Err.Limit == 0 && res.Err.Code != op.BadPath && res.Err.Code != op.WindowFull) {
@@ -97,7 +97,8 @@ func describeSessions(v *fsm.View, who *access.Caller, e *op.Error) string {
 	return text + ". Raise the limit with coord limits sessions=N, or " + limits.EndSessions
 }
 
-// describeWindow returns the reason of a window_full error. The error doesn't say which limit it was.
+// describeWindow returns the reason of a window_full error. The error doesn't say which limit it
+// was.
 func describeWindow(l op.Limits, o op.Op, e *op.Error) string {
 	shared := fmt.Sprintf("the responses that are stored for this client's retries have reached all_results (%d bytes) or "+
 		"principal_keys (%d keys in %s): %s. For other ways to a higher rate, see %s",
@@ -113,7 +114,8 @@ func describeWindow(l op.Limits, o op.Op, e *op.Error) string {
 	return shared
 }
 
-// limitsHit returns the limits that can have caused e. Several limits can have the same value, so the operation decides too.
+// limitsHit returns the limits that can have caused e. Several limits can have the same value, so
+// the operation decides too.
 func limitsHit(v *fsm.View, o op.Op, e *op.Error) (hit []limit) {
 	l := v.Limits()
 	add := func(value int64, possible bool, x limit) {

@@ -24,11 +24,13 @@ func Submit(ctx context.Context, b frontend.Backend, g *access.Guard, who *acces
 	return NameLimit(b, who, o, g.Do(ctx, who, r))
 }
 
-// smallData is the size up to which a refused value costs the log less than checking it costs all other writes.
+// smallData is the size up to which a refused value costs the log less than checking it costs all
+// other writes.
 const smallData = 64 << 10
 
-// SeemsTooLarge reports whether o has a large value that exceeds the limit in this member's state. That limit may have just been
-// raised, so the caller must refuse o only after CheckData with a linearizable state.
+// SeemsTooLarge reports whether o has a large value that exceeds the limit in this member's state.
+// That limit may have just been raised, so the caller must refuse o only after CheckData with a
+// linearizable state.
 func SeemsTooLarge(b frontend.Backend, o op.Op) bool {
 	if !slices.ContainsFunc(certainOps(o, new([1]op.Op)), func(o op.Op) bool { _, data := dataOf(o); return len(data) > smallData }) {
 		return false
@@ -50,7 +52,8 @@ func CheckData(v *fsm.View, o op.Op) *op.Error {
 	return nil
 }
 
-// certainOps returns the operations of o that don't depend on a condition. one is memory for the result.
+// certainOps returns the operations of o that don't depend on a condition. one is memory for the
+// result.
 func certainOps(o op.Op, one *[1]op.Op) []op.Op {
 	txn, ok := o.(*op.Txn)
 	switch {

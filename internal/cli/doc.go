@@ -1,5 +1,5 @@
-// Package cli builds the tree of coord's commands, runs a command line, and writes the help and the manual pages. The
-// scenarios in testdata test all commands.
+// Package cli builds the tree of coord's commands, runs a command line, and writes the help and the
+// manual pages. The scenarios in testdata test all commands.
 //
 // The commands are in four packages, none of which imports another:
 //

@@ -1,5 +1,5 @@
-// Package cluster groups the packages that replicate the state machine: consensus, the log, and the streams
-// between members. Read them in this order:
+// Package cluster groups the packages that replicate the state machine: consensus, the log, and the
+// streams between members. Read them in this order:
 //
 //	replica   drives Raft with a disk, a network and a clock. Its package core has Raft, the state machine, sessions and
 //	          waiting requests, without I/O, so that the simulator can run it

@@ -1,5 +1,5 @@
-// Package dns is the DNS front end. It returns registered services as SRV, A and AAAA records, for programs without a
-// coord client. It runs only if an address for it is configured.
+// Package dns is the DNS front end. It returns registered services as SRV, A and AAAA records, for
+// programs without a coord client. It runs only if an address for it is configured.
 //
 //	NAME.service.coord         A, AAAA, SRV: the usable instances; see discovery.InUse
 //	TAG.NAME.service.coord     those of them that have a tag
@@ -14,7 +14,8 @@
 // more. Services that not everyone may read aren't returned. Without EDNS, UDP has 512 bytes. The
 // SRV record of an instance with a host name has that name.
 //
-// Limitations: reads are eventually consistent. Without Config.Stale, there is no limit to the age of the state.
-// Resolvers may cache responses for the TTL of one second. Each query reads all instances of its service. There is no
-// TLS, authentication, zone transfer, recursion or DNSSEC. Don't make the server available on the internet.
+// Limitations: reads are eventually consistent. Without Config.Stale, there is no limit to the age
+// of the state. Resolvers may cache responses for the TTL of one second. Each query reads all
+// instances of its service. There is no TLS, authentication, zone transfer, recursion or DNSSEC.
+// Don't make the server available on the internet.
 package dns

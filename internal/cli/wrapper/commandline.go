@@ -35,7 +35,8 @@ COORD_SESSION_SECRET_FILE (a file that exists while the program runs), COORD_OUT
 under which this one runs), COORD_GRANTS (what fences coord txn; its format may change), and:
 `
 
-// WithProgram completes a command that runs a program. Errors of coord itself get the exit code 125.
+// WithProgram completes a command that runs a program. Errors of coord itself get the exit code
+// 125.
 func WithProgram(g *command.Globals, c *cobra.Command) *cobra.Command {
 	run := c.RunE
 	c.Args, c.PreRunE = WithOwnExitCode(g, ProgramArgs), WithOwnExitCode(g, c.PreRunE)
@@ -57,9 +58,9 @@ func WithProgram(g *command.Globals, c *cobra.Command) *cobra.Command {
 	return g.WithFlags(c)
 }
 
-// WithOptionalProgram is like WithProgram, for a command that can also run without a program. In that
-// case, name checks the arguments, and the exit codes are the usual ones. If a flag is invalid, it
-// isn't known whether there is a program.
+// WithOptionalProgram is like WithProgram, for a command that can also run without a program. In
+// that case, name checks the arguments, and the exit codes are the usual ones. If a flag is
+// invalid, it isn't known whether there is a program.
 func WithOptionalProgram(g *command.Globals, c *cobra.Command, name cobra.PositionalArgs) *cobra.Command {
 	alone := c.RunE
 	c = WithProgram(g, c)
@@ -96,7 +97,8 @@ func WithOwnExitCode(g *command.Globals, f func(*cobra.Command, []string) error)
 	}
 }
 
-// markOwnError changes the exit code of coord's own errors, so that it can't be mistaken for that of the program.
+// markOwnError changes the exit code of coord's own errors, so that it can't be mistaken for that
+// of the program.
 func markOwnError(err error) error {
 	if e, ok := errors.AsType[*command.Error](err); ok && !e.Child {
 		e.Code = command.ExitWrapper

@@ -84,8 +84,8 @@ func (w *Flags) CheckProgram(args []string) error {
 	return nil
 }
 
-// uniqueName returns a unique name for this process. Containers can have the same host name and process number, so only
-// the random part makes it unique. The other parts are for people.
+// uniqueName returns a unique name for this process. Containers can have the same host name and
+// process number, so only the random part makes it unique. The other parts are for people.
 func uniqueName() string {
 	host, _ := os.Hostname()
 	return fmt.Sprintf("%s:%d-%s", host, os.Getpid(), strings.ToLower(rand.Text()[:8]))

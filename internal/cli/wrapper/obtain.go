@@ -15,11 +15,12 @@ type Acquisition struct {
 	Use    func(*coord.Session) error                  // called after Get has succeeded; usually calls RunProgram
 }
 
-// errNotStarted is how RunProgram tells Obtain that the session didn't last until the start of the program.
+// errNotStarted is how RunProgram tells Obtain that the session didn't last until the start of the
+// program.
 var errNotStarted = errors.New("the session was lost before the program could start")
 
-// Obtain opens a session, and gets and uses c. If the session is lost before a program has started, for example in a long
-// outage, Obtain begins again in a new session, until --wait is over.
+// Obtain opens a session, and gets and uses c. If the session is lost before a program has started,
+// for example in a long outage, Obtain begins again in a new session, until --wait is over.
 func (w *Flags) Obtain(ctx context.Context, a *command.Invocation, c Acquisition) error {
 	opening, giveUp := context.WithCancel(ctx)
 	defer giveUp()

@@ -147,8 +147,9 @@ func sessionForProgram(a *command.Invocation, s *coord.Session, t Hold) (env []s
 	return a.SessionForProgram(s, t.Locks)
 }
 
-// awaitConfirmation waits until s is valid for half of its timeout, or has ended. With less, a program could be stopped right
-// after its start. On a network that is too slow for that, it gives up after the timeout.
+// awaitConfirmation waits until s is valid for half of its timeout, or has ended. With less, a
+// program could be stopped right after its start. On a network that is too slow for that, it gives
+// up after the timeout.
 func awaitConfirmation(ctx context.Context, s *coord.Session) {
 	ctx, cancel := context.WithTimeout(ctx, s.TTL())
 	defer cancel()
@@ -163,8 +164,8 @@ func awaitConfirmation(ctx context.Context, s *coord.Session) {
 	}
 }
 
-// outOfTouch returns the reason for stopping a program whose session couldn't be confirmed in time. late is how long
-// this process was suspended, and trouble is the error of the session's state.
+// outOfTouch returns the reason for stopping a program whose session couldn't be confirmed in time.
+// late is how long this process was suspended, and trouble is the error of the session's state.
 func outOfTouch(late time.Duration, trouble error) error {
 	// An expired session has the refusal only in its text.
 	if trouble != nil && strings.Contains(trouble.Error(), op.Unauthenticated.String()) {
@@ -176,10 +177,10 @@ func outOfTouch(late time.Duration, trouble error) error {
 	return errors.New("the service could not be reached for so long that somebody else may get it soon")
 }
 
-// guard stops the program when the hold is lost. If the session can't be confirmed, it stops the program early enough
-// that nothing of it runs when another client can take its place. The program's supervisor measures this time, because
-// this process may be suspended or killed. guard returns after the program has ended, with the longest time for which
-// this process was suspended.
+// guard stops the program when the hold is lost. If the session can't be confirmed, it stops the
+// program early enough that nothing of it runs when another client can take its place. The
+// program's supervisor measures this time, because this process may be suspended or killed. guard
+// returns after the program has ended, with the longest time for which this process was suspended.
 func (w *Flags) guard(s *coord.Session, t Hold, p *child.Process, reserve time.Duration) (late time.Duration) {
 	limit := cmp.Or(t.Limit, context.Background())
 	lost, overdue := t.Ctx.Done(), limit.Done()
@@ -234,7 +235,8 @@ func tooLateToRun(t Hold, program string) error {
 	}
 }
 
-// CannotRun returns the error for a program that couldn't be started, with the exit code of a shell.
+// CannotRun returns the error for a program that couldn't be started, with the exit code of a
+// shell.
 func CannotRun(program string, err error) error {
 	e := &command.Error{Child: true, Code: child.StartCode(err), Err: fmt.Errorf("couldn't run %s", program), Why: err.Error()}
 	switch {

@@ -17,8 +17,8 @@ type strangers struct {
 	since time.Time
 }
 
-// Count counts a request if its caller has no account or certificate. Between the first account and the first rule, the
-// log also names these clients, so that the operator can give them tokens.
+// Count counts a request if its caller has no account or certificate. Between the first account and
+// the first rule, the log also names these clients, so that the operator can give them tokens.
 func (g *Guard) Count(c *Caller) {
 	if c.signedIn() {
 		return

@@ -70,7 +70,8 @@ func (g *Guard) newRecord(c *Caller, a audit.Action, res *op.Result) audit.Recor
 	return r
 }
 
-// Failed records a failed request if the caller was refused. The action's path is used if the error has none.
+// Failed records a failed request if the caller was refused. The action's path is used if the error
+// has none.
 func (g *Guard) Failed(c *Caller, a audit.Action, err *op.Error) {
 	if isRefusal(err) {
 		a.Path, a.Detail = cmp.Or(err.Path, a.Path), err.Detail

@@ -27,7 +27,8 @@ type Write struct {
 	then, otherwise []audit.Step
 }
 
-// Begin gives a request the caller's identities, and translates the certificates in its ACLs. It returns nil if the request needs no record.
+// Begin gives a request the caller's identities, and translates the certificates in its ACLs. It
+// returns nil if the request needs no record.
 func (g *Guard) Begin(c *Caller, r *op.Request) *Write {
 	r.Auth = c.Auth
 	c.translateACLs(r.Op)

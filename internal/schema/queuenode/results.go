@@ -5,8 +5,8 @@ import "github.com/coord-kv/coord/op"
 // This file gives second meanings to a request, some fields and an error code. Clients and members
 // of release 0.11 rely on them too. Add none: a new feature gets a verb of its own.
 
-// Peek describes the items of a queue that are neither claimed nor delayed. It borrows op.Rank, outside of transactions, with its
-// result's Rank and More.
+// Peek describes the items of a queue that are neither claimed nor delayed. It borrows op.Rank,
+// outside of transactions, with its result's Rank and More.
 type Peek struct {
 	First     string // name of the first item; "" if there is none
 	Available int32
@@ -34,7 +34,8 @@ func (p Peek) Result() op.Result {
 // PeekOf is the inverse of Peek.Result.
 func PeekOf(res *op.Result) Peek { return Peek{res.Rank.First, res.Rank.Len, res.More} }
 
-// Receipt is what the result of an op.Receive has besides the item. It borrows Result.Count and Result.Rank.
+// Receipt is what the result of an op.Receive has besides the item. It borrows Result.Count and
+// Result.Rank.
 type Receipt struct {
 	Attempt int64 // from 1
 	Left    int32 // items that are still available
