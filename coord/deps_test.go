@@ -20,7 +20,7 @@ func TestLinksNoServer(t *testing.T) {
 	}
 	const module = "github.com/coord-kv/coord/"
 	allowed := map[string]bool{
-		"api/spec": true, "coord": true, "coord/internal/background": true, "coord/internal/dialing": true,
+		"api/spec": true, "coord": true, "coord/internal/background": true, "coord/internal/sessiontag": true,
 		"internal/base/certs": true, "internal/base/lazy": true, "internal/base/units": true, "internal/base/userfile": true,
 		"internal/base/phrase": true, "internal/base/suspend": true, "internal/base/wakeup": true, "internal/recipe": true, "op": true, "op/wire": true, "watch": true,
 	}

@@ -13,7 +13,7 @@
 //
 //	HTTP                     api/sessions.go, api/leases.go
 //	HTTP, while it waits     api/recipesession.go
-//	WebSocket                session/liveness has the rules, and api/ws/session.go applies them
+//	WebSocket                api/ws/session.go, by the rules of api/ws/liveness
 //	ZooKeeper                internal/zk/session.go
 //	the side of a Go client  coord/session.go, coord/deadline.go
 //

@@ -13,8 +13,8 @@ import (
 	"github.com/gorilla/websocket"
 	"golang.org/x/sys/unix"
 
+	"github.com/coord-kv/coord/api/ws/liveness"
 	"github.com/coord-kv/coord/internal/protocol/frame"
-	"github.com/coord-kv/coord/session/liveness"
 )
 
 // clientFrame returns a WebSocket frame with a short payload.

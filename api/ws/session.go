@@ -8,10 +8,10 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/coord-kv/coord/api/handler"
+	"github.com/coord-kv/coord/api/ws/liveness"
 	"github.com/coord-kv/coord/fsm"
 	"github.com/coord-kv/coord/internal/protocol/frame"
 	"github.com/coord-kv/coord/op"
-	"github.com/coord-kv/coord/session/liveness"
 )
 
 // session connects the rules of package liveness to the member and the client.

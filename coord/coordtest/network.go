@@ -6,7 +6,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/coord-kv/coord/coord/internal/dialing"
+	"github.com/coord-kv/coord/coord/internal/sessiontag"
 	"github.com/coord-kv/coord/internal/base/memnet"
 )
 
@@ -159,7 +159,7 @@ func (n *network) dialMember(from int) func(context.Context, string) (net.Conn, 
 
 // dialClient is the dialer of clients.
 func (n *network) dialClient(ctx context.Context, _, addr string) (net.Conn, error) {
-	return n.dial(ctx, addr, ends{from: nobody, session: dialing.Session(ctx)})
+	return n.dial(ctx, addr, ends{from: nobody, session: sessiontag.Session(ctx)})
 }
 
 func (n *network) dial(ctx context.Context, addr string, e ends) (net.Conn, error) {
