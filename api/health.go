@@ -12,8 +12,8 @@ import (
 
 	"github.com/coord-kv/coord/api/handler"
 	"github.com/coord-kv/coord/api/spec"
-	"github.com/coord-kv/coord/internal/frontend"
 	"github.com/coord-kv/coord/internal/frontend/metrics"
+	"github.com/coord-kv/coord/internal/health"
 	"github.com/coord-kv/coord/internal/health/condition"
 	"github.com/coord-kv/coord/op"
 )
@@ -48,9 +48,9 @@ func (c *call) livez(*spec.None) error {
 // readyz reports whether clients should use this member. With ?leader, the member must also be the leader.
 func (c *call) readyz(in *spec.Readiness) error {
 	st := c.s.backend.Status()
-	checks := c.s.frontend.Readiness(&st)
+	checks := health.Readiness(&st, c.s.frontend.IsDraining())
 	if in.Leader {
-		is := frontend.Check{Name: "is_leader"}
+		is := health.ProbeCheck{Name: "is_leader"}
 		if st.Leader != st.Member {
 			is.Failure = "the leader is " + handler.MemberName(&st, st.Leader)
 		}
@@ -61,7 +61,7 @@ func (c *call) readyz(in *spec.Readiness) error {
 }
 
 // reportChecks answers a probe. Conditions never fail it, and it shows only their fixed texts, because it needs no token.
-func (c *call) reportChecks(name string, checks []frontend.Check, conditions []op.MemberCondition, verbose bool) {
+func (c *call) reportChecks(name string, checks []health.ProbeCheck, conditions []op.MemberCondition, verbose bool) {
 	status, verdict := http.StatusOK, "ok"
 	var lines strings.Builder
 	for _, k := range checks {
@@ -92,11 +92,11 @@ func (c *call) startupz(*spec.None) error {
 	}
 	st := c.s.backend.Status()
 	c.s.started.Store(st.Ready)
-	started := frontend.Check{Name: "started"}
+	started := health.ProbeCheck{Name: "started"}
 	if !st.Ready {
 		started.Failure = cmp.Or(st.Reason, "still starting")
 	}
-	c.reportChecks("startupz", []frontend.Check{started}, nil, false)
+	c.reportChecks("startupz", []health.ProbeCheck{started}, nil, false)
 	return nil
 }
 

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/coord-kv/coord/internal/limits/budget"
-	"github.com/coord-kv/coord/op"
 )
 
 // Config is what a Frontend is made of.
@@ -179,30 +178,4 @@ func (f *Frontend) IsDraining() bool {
 	default:
 		return false
 	}
-}
-
-// Check is a condition for a member to be ready.
-type Check struct {
-	Name    string
-	Failure string // "" if the condition is met
-}
-
-// Readiness returns the conditions for clients to use this member. Full pools aren't among them: they fill on all members together,
-// and a load balancer would then pass on no keep-alive and no release.
-func (f *Frontend) Readiness(st *op.Status) []Check {
-	checks := []Check{{Name: "started"}, {Name: "leader"}, {Name: "serving"}}
-	if f.IsDraining() {
-		checks[2].Failure = "shutting down"
-	}
-	switch {
-	case st.Ready:
-	case st.Readable || st.Differs: // it has served before
-		checks[2].Failure = cmp.Or(checks[2].Failure, st.Reason)
-	default:
-		checks[0].Failure = cmp.Or(st.Reason, "not caught up with a leader yet")
-	}
-	if st.Leader == 0 {
-		checks[1].Failure = "no leader is known"
-	}
-	return checks
 }

@@ -13,5 +13,5 @@
 // another finding. internal/cli/doctor adds forecasts and advice. Rules compare kinds and codes, so
 // any text can be reworded.
 //
-// The probes /livez and /readyz use none of this; see api/health.go.
+// The probe /readyz uses only [Readiness], because a finding must not take a member out of use.
 package health
