@@ -3,6 +3,7 @@ package coord_test
 import (
 	"os/exec"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -22,13 +23,16 @@ func TestLinksNoServer(t *testing.T) {
 	allowed := map[string]bool{
 		"api/spec": true, "coord": true, "coord/internal/background": true, "coord/internal/sessiontag": true,
 		"internal/base/certs": true, "internal/base/lazy": true, "internal/base/units": true, "internal/base/userfile": true,
-		"internal/base/phrase": true, "internal/base/suspend": true, "internal/base/wakeup": true, "internal/recipe": true, "op": true, "op/wire": true, "watch": true,
+		"internal/base/phrase": true, "internal/base/suspend": true, "internal/base/wakeup": true, "internal/base/manual": true,
+		"internal/history": true, "internal/limits": true, "op": true, "op/wire": true, "watch": true,
 	}
+	allowedGroups := []string{"internal/health", "internal/protocol", "internal/recipe", "internal/schema"}
 	for pkg := range strings.FieldsSeq(string(out)) {
 		first, _, _ := strings.Cut(pkg, "/")
 		name, ours := strings.CutPrefix(pkg, module)
+		inGroup := func(group string) bool { return strings.HasPrefix(name+"/", group+"/") }
 		switch {
-		case ours && (allowed[name] || strings.HasPrefix(name, "internal/recipe/") || strings.HasPrefix(name, "internal/protocol/")):
+		case ours && (allowed[name] || slices.ContainsFunc(allowedGroups, inGroup)):
 		case strings.HasPrefix(pkg, "github.com/gorilla/websocket"):
 		case strings.HasPrefix(pkg, "golang.org/x/text/"): // decodes token and PEM files
 		case pkg == "golang.org/x/sys/unix" && runtime.GOOS == "darwin":

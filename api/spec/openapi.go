@@ -365,6 +365,8 @@ var shared = map[reflect.Type]string{
 var schemaNames = map[string]string{
 	"Participant": "Contender", "PastHolder": "Tenure", "Events": "Poll",
 	"CheckOp": "NamedCheck", "ChildrenOp": "ListChildren", "SubtreeOp": "ListSubtree",
+	"LimitsAccountUse": "RoomAccountUse", "LimitsClientUse": "RoomClientUse", "LimitsRetryUse": "RoomRetryUse",
+	"LimitsGauge": "RoomGauge",
 }
 
 // TypeName returns the name of a structure in the documents. That of another package has the name of the package before it.
@@ -404,7 +406,7 @@ func schemaOf(t reflect.Type, schemas object) object {
 		}
 		return object{"type": "object", "additionalProperties": schemaOf(t.Elem(), schemas)}
 	case reflect.Struct:
-		name := cmp.Or(schemaNames[t.Name()], TypeName(t))
+		name := cmp.Or(schemaNames[TypeName(t)], TypeName(t))
 		if schemas[name] == nil {
 			schemas[name] = structSchema(t, schemas)
 		}
