@@ -30,15 +30,16 @@
 //
 // The way of a request. In reading order:
 //
-//	api, server   the settings; starting and stopping. status keeps the member's recent status
+//	api, guard    the settings, and the setup of what all front ends share
+//	server        starts and stops; status keeps the member's recent status
 //	listener      the limit of connections; headersize has that of headers
 //	routes        the table of all routes; route has a row's traits, and handle its kinds
 //	call          one request, from its admission to its response
 //	overload      which requests pass the limits; staleconn ends connections of a stale member
 //	access        who calls, and who may; auth checks the secrets of sessions
-//	rate          the limits of accounts; guard sets up what all front ends share
+//	rate          the limits of accounts
 //	body          reads the request's body
-//	headers       the headers of coord; preconditions, cors and poll have the standard ones
+//	headers       the headers of coord; preconditions and cors have the standard ones
 //	view          the state from which a read is answered
 //	propose       sends a write to the log
 //	respond       writes the response; problem writes that to an error
@@ -50,7 +51,7 @@
 //	nodes, txn, export                the tree
 //	history, undo                     its old values
 //	sessions, leases, sessionttl      sessions
-//	watch, sse, ws                    watches, and the upgrade to WebSocket
+//	watch, poll, sse, ws              watches, and the upgrade to WebSocket
 //	recipeconn, recipesession, hold   run a recipe for a request; package handler has the functions
 //	recipeanswers, services, config   recipes whose responses have several forms
 //	servicetags                       the index of services by tag

@@ -70,7 +70,8 @@ func TestVitalRequestsPassLimits(t *testing.T) {
 	}
 }
 
-// TestSparePlaceAndVariants: at the limit of connections, the route that the query selects decides whether a request is vital.
+// TestSparePlaceAndVariants: at the limit of connections, the route that the query selects decides
+// whether a request passes.
 func TestSparePlaceAndVariants(t *testing.T) {
 	f := newFixture(t)
 	defer fillUp(f.s.frontend.Conns)()
@@ -91,7 +92,8 @@ func TestLeaveBarrierInSparePlace(t *testing.T) {
 	f.must("POST", "/v1/barriers/step/leave", "", lease...)
 }
 
-// TestVitalBodiesAreCounted: a client can't stall any number of bodies by sending them to a vital route.
+// TestVitalBodiesAreCounted: a client can't stall any number of bodies by sending them to a route
+// that passes an overload.
 func TestVitalBodiesAreCounted(t *testing.T) {
 	f := newFixture(t)
 	defer fillUp(f.s.frontend.Uploads)()

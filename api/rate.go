@@ -89,3 +89,18 @@ func (c *call) slowFailure(err error) {
 		c.slowLoop()
 	}
 }
+
+// isWrite reports whether the request counts in the search for busy writers.
+func (c *call) isWrite() bool {
+	rt := c.route
+	if rt == nil || rt.spec.Method == http.MethodGet || rt.spec.Needs != spec.ByRules {
+		return false
+	}
+	return !rt.has(keepsAlive) && c.r.Method != http.MethodOptions
+}
+
+// charge counts the writes of a request that has several, for the account's rate and the vitals.
+func (c *call) charge(writes int) {
+	c.writes += writes
+	c.s.guard.Charge(&c.who, writes)
+}

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"net/http"
-
 	"github.com/coord-kv/coord/api/spec"
 	"github.com/coord-kv/coord/internal/frontend/vitals"
 )
@@ -22,19 +20,4 @@ func (c *call) showVitals(*spec.None) error {
 func (c *call) showLog(*spec.None) error {
 	c.respondText(spec.ShowLog.Status, vitals.RecentLog(c.s.log))
 	return nil
-}
-
-// isWrite reports whether the request counts in the search for busy writers.
-func (c *call) isWrite() bool {
-	rt := c.route
-	if rt == nil || rt.spec.Method == http.MethodGet || rt.spec.Needs != spec.ByRules {
-		return false
-	}
-	return !rt.has(keepsAlive) && c.r.Method != http.MethodOptions
-}
-
-// charge counts the writes of a request that has several, for the account's rate and the vitals.
-func (c *call) charge(writes int) {
-	c.writes += writes
-	c.s.guard.Charge(&c.who, writes)
 }

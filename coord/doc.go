@@ -82,6 +82,7 @@ package coord
 //	engine, enginecalls, inbound, outbound       its state, entry points, reader and writer
 //	pipeline, holdback, backoff, rate            what to send and when, without I/O
 //	subscription, watchset, poll, relocation     one watch, all of them, and a member that is full
+//	newer                                        values for events that come without data
 //	connect, dials, silence, deadline, outage    the WebSocket's failover, and a session's time
 //	transport                                    the WebSocket itself
 //

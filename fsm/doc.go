@@ -32,19 +32,22 @@
 //	machine      the state and its writer; exported has the public types, and view the methods of a published state
 //	apply        from a batch to the results of its requests
 //	retries      the stored responses, by which a repeated request takes effect once
+//	sessionkeys  deletes those of an ended session; keyuse reports how many a client has
 //	create       the creation of a node; change has the other writes, txn the transactions, and read the reads
 //	tree         the changes of the tree, after all checks
 //	node         a node; layout is how it lies in memory
 //	store        where the nodes are: in a hash table, or packed into their parents
-//	session      sessions and leases; timing has their deadlines
+//	session      sessions and leases; timing has their deadlines, and identities their identities
+//	dropdata     frees a state, so that another one can be loaded
 //
 // Who may do what, and how much:
 //
 //	permit       the checks of an operation
 //	access       accounts and rules, which the files accounts and rules change
+//	grantees     the rules of one caller; configkey refuses a rule for one key of a configuration
 //	acl          the table of ACLs
 //	limits       the limits of the cluster; quota has those of a subtree, and shares those of a client
-//	prefixquota  the quota of all recipes with a prefix
+//	prefixquota  the quota of all recipes with a prefix; accountlimits has the limits of accounts
 //	purpose      whether a request is new work, which alone a limit refuses; accepted lists what recipes write for other work
 //	largest      what takes the room, for the text of a refusal
 //
@@ -52,7 +55,7 @@
 //
 //	lock         the order of lock nodes, and fencing tokens; lockevent reports changes of the holder, and lockhistory records a close
 //	claim        how a member cleans up after a client that may have moved; requestsession does that for a member that has failed
-//	queue        the index of available items
+//	queue        the index of available items; latch tells a count whether the latch stays closed
 //	reap         the deletion of containers and TTL nodes; calendar has their clock
 //	leftovers    what recipes leave behind; implicit has their directories, and surplus bounds their size
 //	crowded      which leftovers give way to a quota; leftoversearch finds them

@@ -13,7 +13,7 @@
 //
 //	HTTP                     api/sessions.go, api/leases.go
 //	HTTP, while it waits     api/recipesession.go
-//	WebSocket                api/ws/session.go, by the rules of api/ws/liveness
+//	WebSocket                api/ws/session.go, api/ws/keepalive.go; api/ws/liveness has the rules
 //	ZooKeeper                internal/zk/session.go
 //	the side of a Go client  coord/session.go, coord/deadline.go
 //

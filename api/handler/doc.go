@@ -77,6 +77,7 @@
 //	queues.go               queues; idle.go has the requests that wait for an empty one
 //	barriers.go             barriers, double barriers and latches
 //	counters.go, groups.go  counters and groups
+//	shards.go               sets of shards
 //	once.go                 jobs that run once in a period
 //	services.go             services and instances; targets.go lists them for Prometheus
 //	config.go               the versions of configurations, and their differences
@@ -96,6 +97,6 @@
 //	denied.go       names the ACL that has denied a write
 //	fenced.go       puts the checks of fencing tokens before a write
 //	answersize.go   estimates the memory of a response
-//	views.go        estimates the nodes of a listing
+//	views.go        what front ends read from the states
 //	watches.go      reads the initial state of a watch, and the data of its events
 package handler

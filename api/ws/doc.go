@@ -19,6 +19,9 @@
 //	session.go  sends keep-alives and answers pings, by the rules of package liveness
 //	sweep.go    finds timeouts and due work; stale.go sends clients to other members
 //
+// server.go accepts connections, and sockets.go lists the open ones. socket.go reads and writes
+// one, and keepalive.go takes the pings of an idle one. codec.go and json.go have the two formats.
+//
 // # Goroutines
 //
 //   - The reader of a connection reads requests and passes them to the member. It answers a read

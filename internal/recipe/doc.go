@@ -19,10 +19,10 @@
 // cli/recipecmd only translate.
 //
 // A recipe has no goroutines, timers or clock. It waits only in calls of a Conn, whose
-// implementation therefore controls the time and the end of waiting. The exceptions are two
-// functions that only the Go client and the commands call: queue.Consume runs jobs side by side,
-// and Queue.Lost watches two nodes at once. Both start goroutines, and wait for them before they
-// return.
+// implementation therefore controls the time and the end of waiting. The exceptions are three
+// functions that only the Go client and the commands call. queue.Consume runs jobs side by side,
+// and Queue.Lost watches two nodes at once; both wait for their goroutines before they return.
+// lock.ExplainAside reads the reason of a loss in the background, with a time limit.
 //
 // Members recognise some requests by their form, paths or data, so even another order of the
 // operations can change their effect. A comment "Recognised by" names the files that do so. See

@@ -19,6 +19,9 @@
 // holds for it: largeframe.go has large requests, and splice.go large responses. account.go applies
 // the limits of accounts.
 //
+// handshake.go opens or resumes the session. auth.go has the logins, and sasl.go and gssapi.go
+// those with SASL.
+//
 // # Order on a connection
 //
 //  1. Responses leave in the order of the requests, also those to pings: some clients match

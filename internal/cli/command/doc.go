@@ -42,6 +42,7 @@
 //	settings.go             which source each setting comes from; explain.go shows that
 //	overrides.go            conflicts between a context and the variables
 //	contexts.go             the file of contexts; contextscmd.go has its commands
+//	clusters.go             a list with endpoints of two clusters
 //	token.go, tlsclient.go  tokens and TLS files
 //
 // Arguments and input:
@@ -52,6 +53,7 @@
 //	writeflags.go         the idempotency key, fencing tokens and conditions of a write
 //	numbers.go, size.go   durations, counts and sizes
 //	moment.go, clock.go   zxids, ages and times as people write them
+//	patterns.go           refuses a name with * where it would match nothing
 //	waitlimit.go          whether --wait or --timeout ends a wait
 //	input.go              data from an argument, a file or standard input
 //	confirm.go            the question before a command deletes or overwrites

@@ -6,8 +6,8 @@
 //  2. Acquisition.Use calls [Flags.RunProgram], which starts the program under a supervisor
 //     (package child). The program inherits the cluster, the caller and the session; package
 //     command has those variables, because it also reads them.
-//  3. guard tells the supervisor until when the session is valid, and stops the program if the
-//     grant is lost.
+//  3. The method guard tells the supervisor until when the session is valid, and stops the program
+//     if the grant is lost.
 //  4. RunProgram releases the grant. The exit code is the program's, or [command.ExitLost] after a
 //     loss.
 //
