@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"fmt"
 	"net/http"
 	"runtime"
@@ -84,17 +83,16 @@ func (c *call) reportChecks(name string, checks []health.ProbeCheck, conditions 
 	c.respondText(status, fmt.Sprintf("%s%s %s\n", lines.String(), name, verdict))
 }
 
-// startupz succeeds from the moment when the member is ready for the first time.
+// startupz succeeds from the moment when the member has caught up for the first time.
 func (c *call) startupz(*spec.None) error {
 	if c.s.started.Load() {
 		c.respondText(http.StatusOK, "ok\n")
 		return nil
 	}
-	st := c.s.backend.Status()
-	c.s.started.Store(st.Ready)
-	started := health.ProbeCheck{Name: "started"}
-	if !st.Ready {
-		started.Failure = cmp.Or(st.Reason, "still starting")
+
+	started := health.Started(new(c.s.backend.Status()))
+	if started.Failure == "" {
+		c.s.started.Store(true)
 	}
 	c.reportChecks("startupz", []health.ProbeCheck{started}, nil, false)
 	return nil

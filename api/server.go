@@ -64,7 +64,7 @@ type Server struct {
 	lastID atomic.Uint64
 
 	pacer   pacer
-	started atomic.Bool // the member has been ready once
+	started atomic.Bool // a probe has seen that the member has started
 }
 
 // New returns a server. It fails if an allowed origin is invalid.

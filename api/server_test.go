@@ -321,6 +321,19 @@ func TestDraining(t *testing.T) {
 	}
 }
 
+// TestStartupProbeAfterUnseenStart: a start counts although no probe came before the outage.
+func TestStartupProbeAfterUnseenStart(t *testing.T) {
+	f := newFixture(t)
+	f.m.tell(func() {
+		f.m.status.Ready = false
+		f.m.status.Readable = true
+		f.m.status.Leader = 0
+	})
+	if r := f.send("GET", "/startupz", ""); r.StatusCode != 200 {
+		t.Errorf("GET /startupz at a member that has caught up once got %s %s, want 200", r.Status, r.body)
+	}
+}
+
 // TestProbes follows a member from its start.
 func TestProbes(t *testing.T) {
 	f := newFixture(t)

@@ -13,5 +13,6 @@
 // another finding. internal/cli/doctor adds forecasts and advice. Rules compare kinds and codes, so
 // any text can be reworded.
 //
-// The probe /readyz uses only [Readiness], because a finding must not take a member out of use.
+// The probes use only [Readiness] and [Started], because a finding must not take a member out of
+// use.
 package health

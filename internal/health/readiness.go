@@ -16,19 +16,25 @@ type ProbeCheck struct {
 // they fill on all members together, and a load balancer would then pass on no keep-alive and no
 // release.
 func Readiness(st *op.Status, draining bool) []ProbeCheck {
-	checks := []ProbeCheck{{Name: "started"}, {Name: "leader"}, {Name: "serving"}}
-	if draining {
-		checks[2].Failure = "shutting down"
-	}
-	switch {
-	case st.Ready:
-	case st.Readable || st.Differs: // it has served before
-		checks[2].Failure = cmp.Or(checks[2].Failure, st.Reason)
-	default:
-		checks[0].Failure = cmp.Or(st.Reason, "not caught up with a leader yet")
-	}
+	leader := ProbeCheck{Name: "leader"}
 	if st.Leader == 0 {
-		checks[1].Failure = "no leader is known"
+		leader.Failure = "no leader is known"
 	}
-	return checks
+
+	started, serving := Started(st), ProbeCheck{Name: "serving"}
+	if draining {
+		serving.Failure = "shutting down"
+	} else if !st.Ready && started.Failure == "" {
+		serving.Failure = st.Reason
+	}
+	return []ProbeCheck{started, leader, serving}
+}
+
+// Started returns the condition that a member has served since its start.
+func Started(st *op.Status) ProbeCheck {
+	check := ProbeCheck{Name: "started"}
+	if !st.Ready && !st.Readable && !st.Differs {
+		check.Failure = cmp.Or(st.Reason, "not caught up with a leader yet")
+	}
+	return check
 }
