@@ -365,16 +365,18 @@ var shared = map[reflect.Type]string{
 var schemaNames = map[string]string{
 	"Participant": "Contender", "PastHolder": "Tenure", "Events": "Poll",
 	"CheckOp": "NamedCheck", "ChildrenOp": "ListChildren", "SubtreeOp": "ListSubtree",
-	"LimitsAccountUse": "RoomAccountUse", "LimitsClientUse": "RoomClientUse", "LimitsRetryUse": "RoomRetryUse",
-	"LimitsGauge": "RoomGauge",
 }
 
 // TypeName returns the name of a structure in the documents. That of another package has the name of the package before it.
 func TypeName(t reflect.Type) string {
-	if pkg := path.Base(t.PkgPath()); pkg != "spec" {
+	switch pkg := path.Base(t.PkgPath()); pkg {
+	case "spec":
+		return t.Name()
+	case "limits": // generated clients have types with these names
+		return "Room" + t.Name()
+	default:
 		return strings.ToUpper(pkg[:1]) + pkg[1:] + t.Name()
 	}
-	return t.Name()
 }
 
 // schemaOf returns the schema of a type. Those of structures are added to schemas, by the names of their types.
@@ -406,7 +408,7 @@ func schemaOf(t reflect.Type, schemas object) object {
 		}
 		return object{"type": "object", "additionalProperties": schemaOf(t.Elem(), schemas)}
 	case reflect.Struct:
-		name := cmp.Or(schemaNames[TypeName(t)], TypeName(t))
+		name := cmp.Or(schemaNames[t.Name()], TypeName(t))
 		if schemas[name] == nil {
 			schemas[name] = structSchema(t, schemas)
 		}
