@@ -2,8 +2,8 @@ package queuenode
 
 import "github.com/coord-kv/coord/op"
 
-// This file gives second meanings to a request, some fields and an error code. Clients and members
-// of release 0.11 rely on them too. Add none: a new feature gets a verb of its own.
+// This file gives second meanings to a request, some fields and an error code. Clients and
+// members of release 0.11 rely on them too. Add none: a new feature gets a verb of its own.
 
 // Peek describes the items of a queue that are neither claimed nor delayed. It borrows op.Rank,
 // outside of transactions, with its result's Rank and More.
