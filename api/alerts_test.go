@@ -56,21 +56,21 @@ func TestAlertsAndDashboards(t *testing.T) {
 			t.Errorf("%s is named, but there is no such metric", name)
 		}
 	}
-	runbooks, tested := read(t, "../docs/runbooks.md"), read(t, "../docs/prometheus/alerts_test.yml")
+	runbooks, tested := read(t, "../docs/operate/runbooks.md"), read(t, "../docs/prometheus/alerts_test.yml")
 	alerts := regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(rules, -1)
 	for _, alert := range alerts {
 		if !strings.Contains(tested, "alertname: "+alert[1]+"\n") {
 			t.Errorf("%s is not seen to fire in docs/prometheus/alerts_test.yml", alert[1])
 		}
 		if !strings.Contains(runbooks, "\n## "+alert[1]+"\n") || !strings.Contains(rules, "runbooks.md#"+strings.ToLower(alert[1])+"\n") {
-			t.Errorf("%s has no section in docs/runbooks.md, or doesn't point to it", alert[1])
+			t.Errorf("%s has no section in docs/operate/runbooks.md, or doesn't point to it", alert[1])
 		}
 		if !strings.Contains(rules, "runbook: coord manual runbooks "+alert[1]+"\n") {
 			t.Errorf("%s has no annotation with the command that prints its runbook", alert[1])
 		}
 	}
 	if n := strings.Count(runbooks, "\n## "); n != len(alerts) {
-		t.Errorf("docs/runbooks.md has %d sections for %d alerts", n, len(alerts))
+		t.Errorf("docs/operate/runbooks.md has %d sections for %d alerts", n, len(alerts))
 	}
 	t.Run("promtool", func(t *testing.T) { checkWithPromtool(t, expressions) })
 }

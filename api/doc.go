@@ -18,7 +18,7 @@
 // becomes one op.Op or one read of a view, and its result is written as JSON. Only the state
 // machine decides whether a request may take effect.
 //
-// Guarantees: docs/api-rules.md and the OpenAPI document describe every response; the tests compare
+// Guarantees: docs/reference/http.md and the OpenAPI document describe every response; the tests compare
 // them. Every error is a problem document with a known code, an outcome (refused, decided or
 // unknown) and a hint.
 //

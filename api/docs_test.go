@@ -32,9 +32,9 @@ func TestTour(t *testing.T) {
 	}
 }
 
-// TestDocsHeaders: docs/api-rules.md and the OpenAPI document have the same Coord- headers.
+// TestDocsHeaders: docs/reference/http.md and the OpenAPI document have the same Coord- headers.
 func TestDocsHeaders(t *testing.T) {
-	page, err := os.ReadFile("../docs/api-rules.md")
+	page, err := os.ReadFile("../docs/reference/http.md")
 	if err != nil {
 		t.Fatal(err)
 	}

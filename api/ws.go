@@ -50,7 +50,7 @@ func (c *call) checkUpgrade() error {
 	if !websocket.IsWebSocketUpgrade(c.r) {
 		c.w.Header()["Upgrade"] = []string{"websocket"}
 		c.setHeader("Connection", "upgrade")
-		return problem.WithStatus(http.StatusUpgradeRequired, op.BadRequest, "this route is only for WebSocket connections; see %s", manual.Ref("docs/websocket.md"))
+		return problem.WithStatus(http.StatusUpgradeRequired, op.BadRequest, "this route is only for WebSocket connections; see %s", manual.Ref("docs/reference/websocket.md"))
 	}
 	if err := c.s.checkSite(c.r); err != nil { // requests on the connection may write
 		return foreignOrigin("connect", err)

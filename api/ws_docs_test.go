@@ -14,9 +14,9 @@ import (
 	"github.com/coord-kv/coord/test/testenv"
 )
 
-const wsDocs = "../docs/websocket.md"
+const wsDocs = "../docs/reference/websocket.md"
 
-// TestWebSocketDocs runs the conversations of docs/websocket.md, each on its own connection. Lines after → are sent,
+// TestWebSocketDocs runs the conversations of docs/reference/websocket.md, each on its own connection. Lines after → are sent,
 // and the responses must be the lines after ←, where "…" matches any text. Lines after "$ " are run like those of
 // TestTour.
 func TestWebSocketDocs(t *testing.T) {
@@ -54,7 +54,7 @@ func TestWebSocketDocs(t *testing.T) {
 	}
 }
 
-// blocksOf returns the fenced blocks of docs/websocket.md in this language.
+// blocksOf returns the fenced blocks of docs/reference/websocket.md in this language.
 func blocksOf(t *testing.T, language string) (all []string) {
 	page, err := os.ReadFile(wsDocs)
 	if err != nil {
@@ -72,10 +72,10 @@ func TestWebSocketDocsBrowser(t *testing.T) {
 	testenv.Long(t)
 	node, err := exec.LookPath("node")
 	if err != nil {
-		t.Skip("node isn't installed, so the script of docs/websocket.md is not run")
+		t.Skip("node isn't installed, so the script of docs/reference/websocket.md is not run")
 	}
 	if !hasWebSocket(node) {
-		t.Skip("this version of node has no WebSocket, so the script of docs/websocket.md is not run")
+		t.Skip("this version of node has no WebSocket, so the script of docs/reference/websocket.md is not run")
 	}
 	example, err := os.ReadFile("../docs/examples/websocket.js")
 	if err != nil {

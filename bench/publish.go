@@ -15,9 +15,9 @@ const beginMark, endMark = "<!-- written by: go run -C bench . -write -->", "<!-
 func (r *report) files(root string) (map[string][]byte, error) {
 	all := map[string][]byte{filepath.Join(root, "docs/images/performance.svg"): r.plot()}
 	for name, blocks := range map[string][]func(io.Writer){
-		"docs/sizing.md": {r.writeNodeMemory},
+		"docs/operate/sizing.md": {r.writeNodeMemory},
 		"README.md":      {r.writer(headline)},
-		"docs/performance.md": {
+		"docs/reference/performance.md": {
 			r.writeSoftware, r.writer(rateTable), r.writer(commandTable), r.writer(pauseTable), r.writer(sizeTable),
 			r.writeLarge, r.writeMove, r.writeCPU,
 		},

@@ -14,13 +14,13 @@ func newRoot(t *testing.T) string {
 	root := t.TempDir()
 	if err := errors.Join(os.MkdirAll(filepath.Join(root, "docs/images"), 0o700),
 		os.WriteFile(filepath.Join(root, "README.md"), []byte("before\n"+beginMark+"\n"+endMark+"\nafter\n"), 0o600),
-		os.WriteFile(filepath.Join(root, "docs/performance.md"), []byte(strings.Repeat(beginMark+"outdated"+endMark+" kept", 8)), 0o600),
+		os.WriteFile(filepath.Join(root, "docs/reference/performance.md"), []byte(strings.Repeat(beginMark+"outdated"+endMark+" kept", 8)), 0o600),
 	); err != nil {
 		t.Fatal(err)
 	}
 	if err := errors.Join(os.Mkdir(filepath.Join(root, "bench"), 0o700),
 		os.WriteFile(filepath.Join(root, "bench/README.md"), []byte(strings.Repeat(beginMark+"outdated"+endMark+" kept", 7)), 0o600),
-		os.WriteFile(filepath.Join(root, "docs/sizing.md"), []byte(beginMark+"outdated"+endMark), 0o600),
+		os.WriteFile(filepath.Join(root, "docs/operate/sizing.md"), []byte(beginMark+"outdated"+endMark), 0o600),
 	); err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func TestPublish(t *testing.T) {
 		"---|\n| set 64x1 | 1/s | 25,000 | 1.25 × |"+end,
 		"---|\n| set 64x1 | 1/s | 0.50 × |  |"+end,
 		"---|\n| set 64x1 | 1/s | 90,000 | 0.33 × |"+end)
-	contains(t, root, "docs/performance.md", "Versions: etcd 3.", "| writes | 30,000 | 20,000 | 10,000 |", "| a write | 9.98 | 15 | 30 |")
+	contains(t, root, "docs/reference/performance.md", "Versions: etcd 3.", "| writes | 30,000 | 20,000 | 10,000 |", "| a write | 9.98 | 15 | 30 |")
 	contains(t, root, "README.md", "before\n"+beginMark, "| three members | coord | ZooKeeper | etcd |",
 		"---|\n| pause after the leader's process is killed | 30 ms | 20 ms | 10 ms |"+end+"\nafter\n")
 	var plot struct {
@@ -97,7 +97,7 @@ func TestPublishInParts(t *testing.T) {
 	if !strings.Contains(page, "| create 64x1 | MiB | 4 |  |  |\n| "+memory+" | MiB | 300 |") || strings.Contains(page, "given up") {
 		t.Error(page)
 	}
-	contains(t, root, "docs/sizing.md", "| a million with values of 100 bytes | 315 |")
+	contains(t, root, "docs/operate/sizing.md", "| a million with values of 100 bytes | 315 |")
 	run("B with 3 syncs", "", map[string]float64{"create 64x1": 5})
 	contains(t, root, "bench/README.md", "| create 64x1 | MiB | 5 |  |  |\n| "+memory+" † | MiB | 300 |", "One run on B.\n† One run on A.")
 }
@@ -125,7 +125,7 @@ func TestEachFigureHasOnePlace(t *testing.T) {
 	}
 
 	var pages []byte
-	for _, name := range []string{"README.md", "docs/performance.md", "bench/README.md"} {
+	for _, name := range []string{"README.md", "docs/reference/performance.md", "bench/README.md"} {
 		pages = append(pages, contains(t, root, name)...)
 	}
 	for text, name := range names {
@@ -186,7 +186,7 @@ func TestLossesAreBold(t *testing.T) {
 	if err := r.publish(root); err != nil {
 		t.Fatal(err)
 	}
-	contains(t, root, "docs/performance.md", "| – / – | **3 / 2 s** | – / – |", "| – / – | 2.2 / 2 s | – / – |")
+	contains(t, root, "docs/reference/performance.md", "| – / – | **3 / 2 s** | – / – |", "| – / – | 2.2 / 2 s | – / – |")
 }
 
 func TestFailureKeepsOtherResults(t *testing.T) {

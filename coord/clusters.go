@@ -18,7 +18,7 @@ import (
 
 // With endpoints of two clusters, a lock would have a holder in each. So a client with a list
 // compares their clusters before its first request. It keeps no ID, because a running client must
-// follow a restore. docs/failover.md has the rule, which the libraries follow too.
+// follow a restore. docs/clients/failover.md has the rule, which the libraries follow too.
 
 const (
 	surveyTime   = time.Second            // how long a survey waits for a silent endpoint

@@ -14,7 +14,7 @@ import (
 )
 
 // A client's only endpoint may be a load balancer, where each connection can lead to another
-// member. So while attempts are pending there, the client dials it again. docs/failover.md has the
+// member. So while attempts are pending there, the client dials it again. docs/clients/failover.md has the
 // rules.
 
 const (

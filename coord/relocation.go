@@ -16,7 +16,7 @@ import (
 // While a member keeps refusing a watch, the engine searches for a member with room. It moves only
 // after a trial, in which that member has admitted all its watches on a second connection. Without
 // the trial, clients would circle among full members, and lose the watches that they had.
-// docs/adr/0022-a-client-tries-a-member-before-it-moves.md has the alternatives.
+// docs/internals/decisions/0022-a-client-tries-a-member-before-it-moves.md has the alternatives.
 
 const (
 	// searchAfter is how long a watch is refused before a search. A shorter shortage is no reason.

@@ -296,7 +296,7 @@ func (c *config) foreignError(at endpoint.Endpoint, resp *http.Response) *Error 
 			e.Outcome = Unknown
 		}
 	case status == http.StatusBadRequest && resp.Request.Header.Get(spec.PathHeader) != "":
-		e.Detail += "; a proxy that decodes URLs can't pass this name on: see " + manual.Ref("docs/proxies.md")
+		e.Detail += "; a proxy that decodes URLs can't pass this name on: see " + manual.Ref("docs/operate/proxies.md")
 	case status == http.StatusUnauthorized:
 		e.Code = op.Unauthenticated
 		e.WithCause(endpoint.ErrProxyRefusal)

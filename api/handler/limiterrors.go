@@ -103,7 +103,7 @@ func describeWindow(l op.Limits, o op.Op, e *op.Error) string {
 	shared := fmt.Sprintf("the responses that are stored for this client's retries have reached all_results (%d bytes) or "+
 		"principal_keys (%d keys in %s): %s. For other ways to a higher rate, see %s",
 		l.AllResults, l.PrincipalKeys, l.KeyWindow, limits.ExpireResponses,
-		manual.Ref("docs/retries.md#how-many-writes-a-second"))
+		manual.Ref("docs/reference/retries.md#how-many-writes-a-second"))
 	switch _, isTxn := o.(*op.Txn); {
 	case e.Outcome != op.Decided:
 		return fmt.Sprintf("the session has %d unacknowledged responses (limit seq_window), or %s", l.SeqWindow, shared)

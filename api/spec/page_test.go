@@ -14,20 +14,20 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 )
 
-var update = flag.Bool("update", false, "write docs/http-reference.md again")
+var update = flag.Bool("update", false, "write docs/reference/routes.md again")
 
-// TestPage: docs/http-reference.md describes the routes as they are.
+// TestPage: docs/reference/routes.md describes the routes as they are.
 func TestPage(t *testing.T) {
-	const path = "../../docs/http-reference.md"
+	const path = "../../docs/reference/routes.md"
 	p := &page{answers: map[reflect.Type]bool{}, described: anchors{}, written: map[string]*spec.Info{}}
 	p.survey()
 	p.line("# HTTP reference\n")
 	p.line("<!-- written by: go test ./api/spec -run TestPage -update -->\n")
-	p.line("This page has each route of the HTTP (REST) API, as `/openapi.json` of a member has. [The guide](api.md) has examples, and")
-	p.line("[the rules](api-rules.md) have the headers. WebSocket requests have the same parameters, also those that are part of the URL here.")
+	p.line("This page has each route of the HTTP (REST) API, as `/openapi.json` of a member has. [The guide](../guide/keys.md) has examples, and")
+	p.line("[the rules](http.md) have the headers. WebSocket requests have the same parameters, also those that are part of the URL here.")
 	p.line("A parameter or field that several entries share is described once, and the entries link to it, unless their URL shows it.")
 	p.line("One without a type is text. By default, `wait` is %s unless the route says otherwise.", spec.PollWait)
-	p.line("\n## Who may call a route\n\nThe [rules](access-rules.md#rules) decide, unless the route has one of these marks:\n")
+	p.line("\n## Who may call a route\n\nThe [rules](access.md#rules) decide, unless the route has one of these marks:\n")
 	for _, right := range slices.Sorted(maps.Keys(marks)) {
 		p.line("- *%s:* %s", marks[right], right.Doc())
 	}
@@ -77,22 +77,22 @@ var elsewhere = map[string]string{
 
 // explained has the routes whose details the manual has elsewhere, with links to those places.
 var explained = map[string]string{
-	"POST /v1/cluster/level":                   "[The state version](upgrading.md#the-state-version). If a member runs an older release, the error is `precondition_failed`",
-	"PUT /v1/config/{id}":                      "[Application configuration](app-config.md#with-curl)",
+	"POST /v1/cluster/level":                   "[The state version](compatibility.md#the-state-version). If a member runs an older release, the error is `precondition_failed`",
+	"PUT /v1/config/{id}":                      "[Application configuration](../clients/http.md#configuration)",
 	"POST /v1/elections/{id}":                  held,
-	"POST /v1/elections/{id}/transfer":         "[Transfers](lock-rules.md#transfers)",
-	"GET /v1/export/{path}":                    "[Export](export.md#export)",
-	"POST /v1/fence/{id}":                      "[Ask a fence register](outside-resources.md#ask-a-fence-register). A lower token gets `stale_token`",
+	"POST /v1/elections/{id}/transfer":         "[Transfers](elections.md#transfers)",
+	"GET /v1/export/{path}":                    "[Export](../operate/export.md#export)",
+	"POST /v1/fence/{id}":                      "[Ask a fence register](locks.md#ask-a-fence-register). A lower token gets `stale_token`",
 	"PUT /v1/groups/{id}/members/{member}":     held,
-	"POST /v1/locks/{id}":                      held + " and [Waiters](lock-rules.md#waiters)",
-	"DELETE /v1/locks/{id}":                    "[Renewing and releasing](api-rules.md#renewing-and-releasing). `force` needs the permission to delete in the lock's directory",
-	"POST /v1/once/{id}":                       "[Cron jobs](cron.md#with-curl). The status is 201 if the run has begun",
-	"POST /v1/queues/{id}/receive":             "[Work queues](queues.md#with-curl) and " + held,
-	"PUT /v1/services/{name}/instances/{id}":   "[Service discovery](discovery.md#with-curl) and " + held,
-	"PATCH /v1/services/{name}/instances/{id}": "[Overrides of the status](discovery-rules.md#overrides-of-the-status)",
+	"POST /v1/locks/{id}":                      held + " and [Waiters](grants.md#waiters)",
+	"DELETE /v1/locks/{id}":                    "[Renewing and releasing](grants.md#renewing-and-releasing). `force` needs the permission to delete in the lock's directory",
+	"POST /v1/once/{id}":                       "[Cron jobs](../clients/http.md#cron-jobs). The status is 201 if the run has begun",
+	"POST /v1/queues/{id}/receive":             "[Work queues](../clients/http.md#queues) and " + held,
+	"PUT /v1/services/{name}/instances/{id}":   "[Service discovery](../clients/http.md#service-discovery) and " + held,
+	"PATCH /v1/services/{name}/instances/{id}": "[Overrides of the status](discovery.md#overrides-of-the-status)",
 }
 
-const held = "[Recipes over HTTP](api-rules.md#recipes-over-http)"
+const held = "[Recipes over HTTP](grants.md#recipes-over-http)"
 
 func readBy(command string) string {
 	return "`" + command + "` reads this object. `/openapi.json` has its fields."

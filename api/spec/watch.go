@@ -30,7 +30,7 @@ var (
 	WebSocket = newRoute[None, None](Info{
 		Method: "GET", Path: "/v1/ws", ID: "webSocket", Needs: Public, Group: "watch", Headers: Headers{Request: []string{"subprotocols"}},
 		Summary: "Open a WebSocket connection for requests, watches and a session",
-		Detail: "The subprotocols are `coord.v1.json`, the default, and `coord.v1.bin`. " + manual.Ref("docs/websocket.md") + " describes their messages and " +
+		Detail: "The subprotocols are `coord.v1.json`, the default, and `coord.v1.bin`. " + manual.Ref("docs/reference/websocket.md") + " describes their messages and " +
 			"close codes. There is no compression. Pages of other origins are refused.",
 		Status: 101, Answer: "The connection is open.",
 	})

@@ -1,5 +1,5 @@
 // Package ws serves WebSocket connections: sessions, reads, writes, watches and recipes, as JSON
-// (docs/websocket.md) or in the binary format of package frame. Package api does what comes before
+// (docs/reference/websocket.md) or in the binary format of package frame. Package api does what comes before
 // the upgrade: it finds the route, and checks the host, the origin and the client's credentials.
 //
 // # The parts of a connection

@@ -69,7 +69,7 @@ func (c *jsonCodec) request(message []byte) (any, error) {
 		f = c.frame(id, verb, o)
 	}
 	if f == nil {
-		return nil, &refusal{id: id, err: op.Errorf(op.Unsupported, "unknown operation %.64q; see %s", verb, manual.Ref("docs/websocket.md"))}
+		return nil, &refusal{id: id, err: op.Errorf(op.Unsupported, "unknown operation %.64q; see %s", verb, manual.Ref("docs/reference/websocket.md"))}
 	}
 	if err := o.Finish(); err != nil {
 		return nil, &refusal{id: id, op: verb, err: err}

@@ -29,7 +29,7 @@ func newJSONCodec() *jsonCodec {
 
 // TestDocsOps: the table of the page has all operations in JSON that aren't only for transactions.
 func TestDocsOps(t *testing.T) {
-	page, err := os.ReadFile("../../docs/websocket.md")
+	page, err := os.ReadFile("../../docs/reference/websocket.md")
 	if err != nil {
 		t.Fatal(err)
 	}

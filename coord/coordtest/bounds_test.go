@@ -19,7 +19,7 @@ import (
 
 const (
 	boundTTL = 10 * time.Second
-	// electionTime is what the table of docs/guarantees.md calls an election: its timeout, doubled at random, and the votes.
+	// electionTime is what the table of docs/guide/guarantees.md calls an election: its timeout, doubled at random, and the votes.
 	electionTime = 3 * time.Second
 )
 
@@ -79,7 +79,7 @@ func inherit(t *testing.T, s *coord.Session) {
 	}
 }
 
-// TestBounds: when a session stalls, another one can acquire everything it held within the time that docs/guarantees.md
+// TestBounds: when a session stalls, another one can acquire everything it held within the time that docs/guide/guarantees.md
 // states, and not before the holder's context has ended. This holds whatever happens to the leader at the same time.
 func TestBounds(t *testing.T) {
 	testenv.Long(t)

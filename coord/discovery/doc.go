@@ -4,7 +4,7 @@
 // [Keep] keeps an instance registered and runs its health checks; [Register] does so for one session. [Resolve] returns
 // the instances of a service, and [Watch] follows them. A [Balancer] distributes calls among the instances, also as
 // an http.RoundTripper. The same services are available with curl below /v1/services, and with the command coord services.
-// See docs/discovery.md for an introduction.
+// See docs/guide/discovery.md for an introduction.
 //
 // # Guarantees
 //

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Moves clients from ZooKeeper to coord, and back; see docs/zookeeper-move.md. site.sh has the settings.
+# Moves clients from ZooKeeper to coord, and back; see docs/zookeeper/move.md. site.sh has the settings.
 #
 # The script decides nothing, and undoes nothing. In each round it collects the reports of the servers, lets coord on one of them
 # decide, and carries out the orders. internal/zk/zkmove/plan has the rules. The orders are lines:

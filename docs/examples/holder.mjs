@@ -1,4 +1,4 @@
-// A lock, a registration and a queue's worker. docs/node.md explains the library.
+// A lock, a registration and a queue's worker. docs/clients/node.md explains the library.
 //
 //   COORD_ENDPOINTS=http://a:7070,http://b:7070,http://c:7070 node holder.mjs lock|register|work
 import { setTimeout as sleep } from "node:timers/promises";

@@ -1,4 +1,4 @@
-"""A lock, a registration and a queue's worker. docs/python.md explains the library.
+"""A lock, a registration and a queue's worker. docs/clients/python.md explains the library.
 
 COORD_ENDPOINTS=http://a:7070,http://b:7070,http://c:7070 python3 holder.py lock|register|work
 """

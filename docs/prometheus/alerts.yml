@@ -23,7 +23,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer."
           runbook: coord manual runbooks CoordMemberDown
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordmemberdown
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordmemberdown
       - alert: CoordMemberRestarts
         expr: >- # a member that its supervisor starts again at once is up at each scrape
           changes(process_start_time_seconds[2h]) >= 5
@@ -33,7 +33,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has restarted at least {{ $value }} times within two hours."
           runbook: coord manual runbooks CoordMemberRestarts
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordmemberrestarts
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordmemberrestarts
       - alert: CoordClusterDown
         expr: >- # the targets may be gone from service discovery too
           count without (instance) (last_over_time(coord:up[1d]))
@@ -43,7 +43,7 @@ groups:
         annotations:
           summary: "No member of {{ $labels.job }} answers."
           runbook: coord manual runbooks CoordClusterDown
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordclusterdown
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordclusterdown
       - alert: CoordQuorumAtRisk
         expr: >-
           sum without (instance) (coord:up unless last_over_time(coord_raft_is_learner[1d]) == 1)
@@ -54,7 +54,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has lost as many members as it can bear: one more stops writes."
           runbook: coord manual runbooks CoordQuorumAtRisk
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordquorumatrisk
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordquorumatrisk
       - alert: CoordNoLeader
         expr: >-
           max without (instance) (coord_raft_has_leader) == 0
@@ -63,7 +63,7 @@ groups:
         annotations:
           summary: "No member of {{ $labels.job }} knows a leader: writes and linearizable reads wait."
           runbook: coord manual runbooks CoordNoLeader
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordnoleader
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordnoleader
       - alert: CoordMemberNoLeader
         expr: >-
           coord_raft_has_leader == 0
@@ -72,7 +72,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} knows no leader; it may be cut off from the others."
           runbook: coord manual runbooks CoordMemberNoLeader
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordmembernoleader
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordmembernoleader
       - alert: CoordNotReady
         expr: >-
           coord_ready == 0
@@ -81,7 +81,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} runs but serves nobody; its /readyz?verbose says why."
           runbook: coord manual runbooks CoordNotReady
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordnotready
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordnotready
       - alert: CoordCondition
         expr: >- # other alerts report the conditions that are left out
           sum without (severity) (coord_conditions{severity!="note", condition!~"serving|memory|certificate|slow-disk"}) > 0
@@ -90,7 +90,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has the condition {{ $labels.condition }}; coord doctor shows its cause and repair."
           runbook: coord manual runbooks CoordCondition
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordcondition
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordcondition
       - alert: CoordTwoLeadersSameTerm
         expr: >-
           count without (instance) (coord_raft_is_leader == 1 and (coord_raft_term == ignoring (instance) group_left () max without (instance) (coord_raft_term))) > 1
@@ -98,7 +98,7 @@ groups:
         annotations:
           summary: "Two members of {{ $labels.job }} lead in one term, which must not be."
           runbook: coord manual runbooks CoordTwoLeadersSameTerm
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordtwoleaderssameterm
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordtwoleaderssameterm
       - alert: CoordFrequentLeaderChanges
         expr: >-
           max without (instance) (increase(coord_raft_leader_changes_total[15m])) >= 4
@@ -107,7 +107,7 @@ groups:
         annotations:
           summary: "The leader of {{ $labels.job }} changed {{ $value | printf `%.0f` }} times in a quarter of an hour."
           runbook: coord manual runbooks CoordFrequentLeaderChanges
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordfrequentleaderchanges
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordfrequentleaderchanges
       - alert: CoordFollowerLagging
         expr: >-
           coord_raft_peer_match_lag_entries > 1000
@@ -116,7 +116,7 @@ groups:
         annotations:
           summary: "Member {{ $labels.peer }} is {{ $value | humanize }} log entries behind."
           runbook: coord manual runbooks CoordFollowerLagging
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordfollowerlagging
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordfollowerlagging
       - alert: CoordPeerLinkDown
         expr: >-
           coord_raft_peer_up == 0
@@ -125,7 +125,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no stream to member {{ $labels.peer }}."
           runbook: coord manual runbooks CoordPeerLinkDown
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordpeerlinkdown
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordpeerlinkdown
       - alert: CoordSlowFsync
         expr: >- # a disk that is slow in bursts has the condition again and again
           max without (condition, severity) (max_over_time(coord_conditions{condition="slow-disk"}[3m])) > 0
@@ -134,7 +134,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is slow: syncs of the log take 100 ms or more."
           runbook: coord manual runbooks CoordSlowFsync
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordslowfsync
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordslowfsync
       - alert: CoordDiskWillFill
         expr: >-
           predict_linear(coord_data_dir_available_bytes[4h], 4 * 3600) < 0
@@ -143,7 +143,7 @@ groups:
         annotations:
           summary: "At this rate the data directory of {{ $labels.instance }} is full within four hours."
           runbook: coord manual runbooks CoordDiskWillFill
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coorddiskwillfill
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coorddiskwillfill
       - alert: CoordReadOnly
         expr: >-
           max without (instance) (coord_read_only) == 1
@@ -152,7 +152,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} refuses writes because its disks or its memory for data are full."
           runbook: coord manual runbooks CoordReadOnly
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordreadonly
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordreadonly
       - alert: CoordQuotaNearlyFull
         expr: >-
           max without (instance) (coord_tree_data_bytes / (coord_store_quota_bytes > 0)) >= 0.9
@@ -161,7 +161,7 @@ groups:
         annotations:
           summary: "The tree of {{ $labels.job }} uses {{ $value | humanizePercentage }} of its quota."
           runbook: coord manual runbooks CoordQuotaNearlyFull
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordquotanearlyfull
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordquotanearlyfull
       - alert: CoordRetryLimitNear
         expr: >- # without "for", because a steady writer uses up the rest within minutes
           max without (instance) (coord_retry_limit_used_ratio) >= 0.8
@@ -169,7 +169,7 @@ groups:
         annotations:
           summary: "A client of {{ $labels.job }} uses {{ $value | humanizePercentage }} of the limit {{ $labels.limit }}."
           runbook: coord manual runbooks CoordRetryLimitNear
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordretrylimitnear
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordretrylimitnear
       - alert: CoordAccountLimitNear
         expr: >-
           max without (instance) (coord_account_limit_used_ratio) >= 0.8
@@ -178,7 +178,7 @@ groups:
         annotations:
           summary: "An account of {{ $labels.job }} uses {{ if gt $value 10.0 }}over 1000%{{ else }}{{ $value | humanizePercentage }}{{ end }} of its {{ $labels.limit }} limit."
           runbook: coord manual runbooks CoordAccountLimitNear
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordaccountlimitnear
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordaccountlimitnear
       - alert: CoordRequestErrors
         expr: >-
           sum without (instance, transport, op, code) (rate(coord_requests_total{code=~"internal|overloaded|no_leader|no_quorum|outcome_unknown|no_space|window_full"}[5m])) / sum without (instance, transport, op, code) (rate(coord_requests_total[5m])) > 0.01
@@ -187,7 +187,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.job }} fail for reasons of the service."
           runbook: coord manual runbooks CoordRequestErrors
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordrequesterrors
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordrequesterrors
       - alert: CoordRequestsSlow
         expr: >- # without probes, scrapes, pings, and the requests of operators
           histogram_quantile(0.99, sum without (instance, transport) (rate(coord_request_duration_seconds_bucket{op!~"health|info|cluster|ping|backup|history|upgrade|standby|none"}[5m]))) > 0.25
@@ -196,7 +196,7 @@ groups:
         annotations:
           summary: "One {{ $labels.op }} in a hundred takes longer than {{ $value | humanizeDuration }}."
           runbook: coord manual runbooks CoordRequestsSlow
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordrequestsslow
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordrequestsslow
       # Leases don't count here, because many programs let them expire on purpose. The next three alerts cover them.
       - alert: CoordSessionExpiryBurst
         expr: >-
@@ -207,7 +207,7 @@ groups:
         annotations:
           summary: "More than a fifth of the sessions of {{ $labels.job }} expired within five minutes: locks and leaders move."
           runbook: coord manual runbooks CoordSessionExpiryBurst
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordsessionexpiryburst
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordsessionexpiryburst
       # Scripts leave leases to expire in bursts, after which the number is back at its usual level, or at
       # a steady rate. So the number must fall below that level, and more must expire than just before.
       # The level is no minimum, because a deployment can lower the number for a moment.
@@ -221,7 +221,7 @@ groups:
         annotations:
           summary: "Many leases of {{ $labels.job }} expired within five minutes, and more than a fifth are missing."
           runbook: coord manual runbooks CoordLeaseExpiryBurst
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordleaseexpiryburst
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordleaseexpiryburst
       - alert: CoordInstanceExpiryBurst
         expr: >-
           sum without (instance) (increase(coord_session_expired_instances_total[5m])) > 10
@@ -231,7 +231,7 @@ groups:
         annotations:
           summary: "More than a fifth of the service instances of {{ $labels.job }} expired within five minutes."
           runbook: coord manual runbooks CoordInstanceExpiryBurst
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordinstanceexpiryburst
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordinstanceexpiryburst
       - alert: CoordServiceExpired
         expr: >- # only a warning, because the service may be one short script
           sum without (instance) (increase(coord_session_expired_services_total[15m])) > 0
@@ -239,7 +239,7 @@ groups:
         annotations:
           summary: "The last instance of a service in {{ $labels.job }} has expired."
           runbook: coord manual runbooks CoordServiceExpired
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordserviceexpired
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordserviceexpired
       - alert: CoordHeartbeatSlackLow
         expr: >-
           histogram_quantile(0.01, sum without (instance) (rate(coord_session_heartbeat_slack_seconds_bucket[5m]))) < 1
@@ -248,7 +248,7 @@ groups:
         annotations:
           summary: "One heartbeat in a hundred arrives less than a second before its session would expire."
           runbook: coord manual runbooks CoordHeartbeatSlackLow
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordheartbeatslacklow
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordheartbeatslacklow
       # The next three alerts leave out members that aren't ready: in an old state, waits never end.
       - alert: CoordLockWaitLong
         expr: >- # over HTTP, a waiter asks anew after 10 minutes, and its time begins again at 0
@@ -259,7 +259,7 @@ groups:
         annotations:
           summary: "Somebody has waited at least {{ $value | humanizeDuration }} for a lock."
           runbook: coord manual runbooks CoordLockWaitLong
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordlockwaitlong
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordlockwaitlong
       - alert: CoordQueueBacklog
         expr: >-
           max without (instance) (coord_queue_oldest_item_seconds unless coord_ready == 0) > 3600
@@ -268,7 +268,7 @@ groups:
         annotations:
           summary: "An item that was pushed {{ $value | humanizeDuration }} ago waits for a consumer."
           runbook: coord manual runbooks CoordQueueBacklog
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordqueuebacklog
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordqueuebacklog
       - alert: CoordQueueItemsFailed
         expr: >-
           max without (instance, state) (coord_queue_items{state="failed"} unless ignoring (state) coord_ready == 0) > 0
@@ -277,7 +277,7 @@ groups:
         annotations:
           summary: "The queues of {{ $labels.job }} have failed items: {{ $value }}."
           runbook: coord manual runbooks CoordQueueItemsFailed
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordqueueitemsfailed
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordqueueitemsfailed
       # Only members that are up to date have the gauges of the next three alerts. With "min", all of them must agree, so that one
       # wrong clock raises no alert. If healthy work takes longer than a threshold, raise it.
       - alert: CoordQueueItemTakenLong
@@ -288,7 +288,7 @@ groups:
         annotations:
           summary: "A consumer has had an item of {{ $labels.job }} for {{ $value | humanizeDuration }}; it may hang."
           runbook: coord manual runbooks CoordQueueItemTakenLong
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordqueueitemtakenlong
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordqueueitemtakenlong
       - alert: CoordJobOverdue
         expr: >- # the threshold spares frequent jobs, which may often outlast a short period
           min without (instance) (coord_once_oldest_overdue_seconds) > 900
@@ -297,7 +297,7 @@ groups:
         annotations:
           summary: "A run in {{ $labels.job }} began {{ $value | humanizeDuration }} ago and is overdue: later starts fail."
           runbook: coord manual runbooks CoordJobOverdue
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordjoboverdue
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordjoboverdue
       - alert: CoordJobFailed
         expr: >-
           min without (instance) (coord_once_problems{problem!="overdue"}) > 0
@@ -306,7 +306,7 @@ groups:
         annotations:
           summary: "Jobs of {{ $labels.job }} whose last run counts as {{ $labels.problem }}: {{ $value }}."
           runbook: coord manual runbooks CoordJobFailed
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordjobfailed
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordjobfailed
       - alert: CoordLocksLost
         expr: >-
           sum without (instance, reason) (increase(coord_lock_lost_total[10m])) > 5
@@ -314,7 +314,7 @@ groups:
         annotations:
           summary: "{{ $value | printf `%.0f` }} locks of {{ $labels.job }} were lost within ten minutes without having been given back."
           runbook: coord manual runbooks CoordLocksLost
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordlockslost
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordlockslost
       - alert: CoordStaleHolderFenced
         expr: >-
           sum without (instance) (increase(coord_fencing_rejections_total[10m])) > 0
@@ -322,7 +322,7 @@ groups:
         annotations:
           summary: "A holder whose lock had moved on tried to write, and was refused."
           runbook: coord manual runbooks CoordStaleHolderFenced
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordstaleholderfenced
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordstaleholderfenced
       - alert: CoordWatchersTooSlow
         expr: >-
           sum without (instance) (rate(coord_watch_slow_consumers_total[5m])) > 0.1
@@ -331,7 +331,7 @@ groups:
         annotations:
           summary: "Watchers of {{ $labels.job }} are cut off because they don't read."
           runbook: coord manual runbooks CoordWatchersTooSlow
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordwatcherstooslow
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordwatcherstooslow
       - alert: CoordWatchHistoryTooShort
         expr: >-
           sum without (instance, result) (rate(coord_watch_resumes_total{result="history_gone"}[15m])) > 0
@@ -340,7 +340,7 @@ groups:
         annotations:
           summary: "Watches resume from before the oldest event that {{ $labels.job }} keeps."
           runbook: coord manual runbooks CoordWatchHistoryTooShort
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordwatchhistorytooshort
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordwatchhistorytooshort
       - alert: CoordStateDiffers
         expr: >-
           max without (instance) (coord_state_differs) == 1
@@ -348,7 +348,7 @@ groups:
         annotations:
           summary: "A member of {{ $labels.job }} holds a state that differs from the majority's."
           runbook: coord manual runbooks CoordStateDiffers
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordstatediffers
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordstatediffers
       - alert: CoordInvariantViolated
         expr: >-
           sum without (instance) (increase(coord_invariant_violations_total[1h])) > 0
@@ -356,7 +356,7 @@ groups:
         annotations:
           summary: "The self-check {{ $labels.check }} of {{ $labels.job }} has failed."
           runbook: coord manual runbooks CoordInvariantViolated
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordinvariantviolated
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordinvariantviolated
       - alert: CoordCertificateExpiring
         expr: >-
           max without (condition, severity) (coord_conditions{condition="certificate"}) > 0
@@ -364,7 +364,7 @@ groups:
         annotations:
           summary: "The TLS certificate of {{ $labels.instance }} or its CA expires soon, or has expired."
           runbook: coord manual runbooks CoordCertificateExpiring
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordcertificateexpiring
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordcertificateexpiring
       - alert: CoordMemoryNearlyFull
         expr: >-
           max without (instance, condition, severity) (coord_conditions{condition="memory"}) > 0
@@ -373,7 +373,7 @@ groups:
         annotations:
           summary: "The data of {{ $labels.job }} takes more than 80% of max-data."
           runbook: coord manual runbooks CoordMemoryNearlyFull
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordmemorynearlyfull
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordmemorynearlyfull
       - alert: CoordBackupMissing
         expr: >-
           max without (instance) (coord_backup_last_success_timestamp_seconds) == 0
@@ -383,7 +383,7 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has no backup from the last 26 hours."
           runbook: coord manual runbooks CoordBackupMissing
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordbackupmissing
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordbackupmissing
       # A fault that ends before the "for" of its alert starts that time anew, and so would never fire. ALERTS_FOR_STATE has the time at
       # which an alert became pending. This alert has no severity of its own: it keeps that of the other one, whose name is in the label alert.
       #
@@ -399,4 +399,4 @@ groups:
         annotations:
           summary: "The fault of {{ $labels.alert }} in {{ $labels.job }} has begun at least {{ $value }} times within two hours."
           runbook: coord manual runbooks CoordFaultRecurs
-          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordfaultrecurs
+          runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordfaultrecurs

@@ -17,7 +17,7 @@ tests:
             exp_annotations:
               summary: "n3 does not answer."
               runbook: coord manual runbooks CoordMemberDown
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordmemberdown
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordmemberdown
       - eval_time: 10m
         alertname: CoordQuorumAtRisk
         exp_alerts:
@@ -25,7 +25,7 @@ tests:
             exp_annotations:
               summary: "coord has lost as many members as it can bear: one more stops writes."
               runbook: coord manual runbooks CoordQuorumAtRisk
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordquorumatrisk
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordquorumatrisk
   - name: all of three members are up, or there is only one
     interval: 1m
     input_series:
@@ -50,7 +50,7 @@ tests:
             exp_annotations:
               summary: "No member of coord knows a leader: writes and linearizable reads wait."
               runbook: coord manual runbooks CoordNoLeader
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordnoleader
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordnoleader
   - name: an election is not two leaders, two in one term are
     interval: 1m
     input_series:
@@ -67,7 +67,7 @@ tests:
             exp_annotations:
               summary: "Two members of coord lead in one term, which must not be."
               runbook: coord manual runbooks CoordTwoLeadersSameTerm
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordtwoleaderssameterm
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordtwoleaderssameterm
   - name: half of the sessions expire
     interval: 1m
     input_series:
@@ -84,7 +84,7 @@ tests:
             exp_annotations:
               summary: "More than a fifth of the sessions of coord expired within five minutes: locks and leaders move."
               runbook: coord manual runbooks CoordSessionExpiryBurst
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordsessionexpiryburst
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordsessionexpiryburst
   - name: a stale holder was fenced off
     interval: 1m
     input_series:
@@ -98,7 +98,7 @@ tests:
             exp_annotations:
               summary: "A holder whose lock had moved on tried to write, and was refused."
               runbook: coord manual runbooks CoordStaleHolderFenced
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordstaleholderfenced
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordstaleholderfenced
   - name: the disk fills
     interval: 10m
     input_series:
@@ -112,7 +112,7 @@ tests:
             exp_annotations:
               summary: "At this rate the data directory of n1 is full within four hours."
               runbook: coord manual runbooks CoordDiskWillFill
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coorddiskwillfill
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coorddiskwillfill
   - name: all sessions expire at once, so that none is left to compare with
     interval: 1m
     input_series:
@@ -128,7 +128,7 @@ tests:
             exp_annotations:
               summary: "More than a fifth of the sessions of coord expired within five minutes: locks and leaders move."
               runbook: coord manual runbooks CoordSessionExpiryBurst
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordsessionexpiryburst
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordsessionexpiryburst
   - name: the leases of 100 workers expire after a deployment, beside those of scripts
     interval: 1m
     input_series:
@@ -142,7 +142,7 @@ tests:
             exp_annotations:
               summary: "Many leases of coord expired within five minutes, and more than a fifth are missing."
               runbook: coord manual runbooks CoordLeaseExpiryBurst
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordleaseexpiryburst
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordleaseexpiryburst
   - name: a long batch of scripts ends, and its last leases expire
     interval: 1m
     input_series:
@@ -164,7 +164,7 @@ tests:
             exp_annotations:
               summary: "More than a fifth of the service instances of coord expired within five minutes."
               runbook: coord manual runbooks CoordInstanceExpiryBurst
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordinstanceexpiryburst
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordinstanceexpiryburst
       - eval_time: 13m
         alertname: CoordServiceExpired
         exp_alerts:
@@ -172,7 +172,7 @@ tests:
             exp_annotations:
               summary: "The last instance of a service in coord has expired."
               runbook: coord manual runbooks CoordServiceExpired
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordserviceexpired
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordserviceexpired
     promql_expr_test:
       - {expr: ALERTS, eval_time: 9m, exp_samples: []}
       - {expr: ALERTS, eval_time: 30m, exp_samples: []}
@@ -244,7 +244,7 @@ tests:
             exp_annotations:
               summary: "One heartbeat in a hundred arrives less than a second before its session would expire."
               runbook: coord manual runbooks CoordHeartbeatSlackLow
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordheartbeatslacklow
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordheartbeatslacklow
   - name: a client waits for a lock for twenty minutes
     interval: 1m
     input_series:
@@ -259,7 +259,7 @@ tests:
             exp_annotations:
               summary: "Somebody has waited at least 20m 0s for a lock."
               runbook: coord manual runbooks CoordLockWaitLong
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordlockwaitlong
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordlockwaitlong
   - name: a client asks anew for a lock every ten minutes, and gets it after 35
     interval: 1m
     input_series:
@@ -273,7 +273,7 @@ tests:
             exp_annotations:
               summary: "Somebody has waited at least 9m 1s for a lock."
               runbook: coord manual runbooks CoordLockWaitLong
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordlockwaitlong
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordlockwaitlong
       - eval_time: 30m
         alertname: CoordLockWaitLong
         exp_alerts:
@@ -281,7 +281,7 @@ tests:
             exp_annotations:
               summary: "Somebody has waited at least 9m 1s for a lock."
               runbook: coord manual runbooks CoordLockWaitLong
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordlockwaitlong
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordlockwaitlong
       - {eval_time: 37m, alertname: CoordLockWaitLong, exp_alerts: []}
   - name: the alert for a long wait has no gaps, also if a scrape sees no waiter
     interval: 15s
@@ -324,7 +324,7 @@ tests:
             exp_annotations:
               summary: "8 locks of coord were lost within ten minutes without having been given back."
               runbook: coord manual runbooks CoordLocksLost
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordlockslost
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordlockslost
   - name: a self-check fails
     interval: 1m
     input_series:
@@ -338,7 +338,7 @@ tests:
             exp_annotations:
               summary: "The self-check state_digest of coord has failed."
               runbook: coord manual runbooks CoordInvariantViolated
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordinvariantviolated
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordinvariantviolated
   - name: the quota is nearly used up, and where there is none
     interval: 1m
     input_series:
@@ -354,7 +354,7 @@ tests:
             exp_annotations:
               summary: "The tree of coord uses 95% of its quota."
               runbook: coord manual runbooks CoordQuotaNearlyFull
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordquotanearlyfull
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordquotanearlyfull
   - name: a member is cut off from the leader, and lags
     interval: 1m
     input_series:
@@ -371,7 +371,7 @@ tests:
             exp_annotations:
               summary: "n2 knows no leader; it may be cut off from the others."
               runbook: coord manual runbooks CoordMemberNoLeader
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordmembernoleader
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordmembernoleader
       - eval_time: 10m
         alertname: CoordPeerLinkDown
         exp_alerts:
@@ -379,7 +379,7 @@ tests:
             exp_annotations:
               summary: "n1 has no stream to member n2."
               runbook: coord manual runbooks CoordPeerLinkDown
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordpeerlinkdown
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordpeerlinkdown
       - eval_time: 10m
         alertname: CoordFollowerLagging
         exp_alerts:
@@ -387,7 +387,7 @@ tests:
             exp_annotations:
               summary: "Member n2 is 50k log entries behind."
               runbook: coord manual runbooks CoordFollowerLagging
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordfollowerlagging
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordfollowerlagging
   - name: watchers are cut off, and resume from too long ago
     interval: 1m
     input_series:
@@ -403,7 +403,7 @@ tests:
             exp_annotations:
               summary: "Watchers of coord are cut off because they don't read."
               runbook: coord manual runbooks CoordWatchersTooSlow
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordwatcherstooslow
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordwatcherstooslow
       - eval_time: 35m
         alertname: CoordWatchHistoryTooShort
         exp_alerts:
@@ -411,7 +411,7 @@ tests:
             exp_annotations:
               summary: "Watches resume from before the oldest event that coord keeps."
               runbook: coord manual runbooks CoordWatchHistoryTooShort
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordwatchhistorytooshort
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordwatchhistorytooshort
   - name: a member runs and does not serve, its state differs, and the disks are full
     interval: 1m
     input_series:
@@ -429,7 +429,7 @@ tests:
             exp_annotations:
               summary: "n1 runs but serves nobody; its /readyz?verbose says why."
               runbook: coord manual runbooks CoordNotReady
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordnotready
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordnotready
       - eval_time: 10m
         alertname: CoordStateDiffers
         exp_alerts:
@@ -437,7 +437,7 @@ tests:
             exp_annotations:
               summary: "A member of coord holds a state that differs from the majority's."
               runbook: coord manual runbooks CoordStateDiffers
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordstatediffers
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordstatediffers
       - eval_time: 10m
         alertname: CoordReadOnly
         exp_alerts:
@@ -445,7 +445,7 @@ tests:
             exp_annotations:
               summary: "coord refuses writes because its disks or its memory for data are full."
               runbook: coord manual runbooks CoordReadOnly
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordreadonly
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordreadonly
   - name: the leader changes all the time
     interval: 1m
     input_series:
@@ -459,7 +459,7 @@ tests:
             exp_annotations:
               summary: "The leader of coord changed 15 times in a quarter of an hour."
               runbook: coord manual runbooks CoordFrequentLeaderChanges
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordfrequentleaderchanges
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordfrequentleaderchanges
   - name: a disk is slow, and with it requests, of which some fail
     interval: 1m
     input_series:
@@ -481,7 +481,7 @@ tests:
             exp_annotations:
               summary: "The disk of n1 is slow: syncs of the log take 100 ms or more."
               runbook: coord manual runbooks CoordSlowFsync
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordslowfsync
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordslowfsync
       - eval_time: 30m
         alertname: CoordRequestsSlow
         exp_alerts:
@@ -489,7 +489,7 @@ tests:
             exp_annotations:
               summary: "One put in a hundred takes longer than 2.48s."
               runbook: coord manual runbooks CoordRequestsSlow
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordrequestsslow
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordrequestsslow
       - eval_time: 30m
         alertname: CoordRequestErrors
         exp_alerts:
@@ -497,7 +497,7 @@ tests:
             exp_annotations:
               summary: "10% of the requests to coord fail for reasons of the service."
               runbook: coord manual runbooks CoordRequestErrors
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordrequesterrors
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordrequesterrors
   - name: a client sends 50 idempotency keys a second, until its writes fail
     interval: 1m
     input_series:
@@ -513,7 +513,7 @@ tests:
             exp_annotations:
               summary: "A client of coord uses 81% of the limit principal_keys."
               runbook: coord manual runbooks CoordRetryLimitNear
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordretrylimitnear
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordretrylimitnear
       - eval_time: 50m
         alertname: CoordRequestErrors
         exp_alerts:
@@ -521,7 +521,7 @@ tests:
             exp_annotations:
               summary: "100% of the requests to coord fail for reasons of the service."
               runbook: coord manual runbooks CoordRequestErrors
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordrequesterrors
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordrequesterrors
   - name: an account leaks connections at two members, and sends one burst of large values
     interval: 1m
     input_series:
@@ -537,7 +537,7 @@ tests:
             exp_annotations:
               summary: "An account of coord uses 90% of its connections limit."
               runbook: coord manual runbooks CoordAccountLimitNear
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordaccountlimitnear
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordaccountlimitnear
       - eval_time: 9m
         alertname: CoordAccountLimitNear
         exp_alerts:
@@ -545,7 +545,7 @@ tests:
             exp_annotations:
               summary: "An account of coord uses over 1000% of its connections limit."
               runbook: coord manual runbooks CoordAccountLimitNear
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordaccountlimitnear
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordaccountlimitnear
   - name: a certificate comes close to its end
     interval: 1m
     input_series:
@@ -559,7 +559,7 @@ tests:
             exp_annotations:
               summary: "The TLS certificate of n1 or its CA expires soon, or has expired."
               runbook: coord manual runbooks CoordCertificateExpiring
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordcertificateexpiring
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordcertificateexpiring
   - name: the data nears its limit
     interval: 1m
     input_series:
@@ -572,7 +572,7 @@ tests:
             exp_annotations:
               summary: "The data of coord takes more than 80% of max-data."
               runbook: coord manual runbooks CoordMemoryNearlyFull
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordmemorynearlyfull
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordmemorynearlyfull
   - name: the newest backup is 25.5 hours old at time 0
     interval: 1m
     input_series:
@@ -587,7 +587,7 @@ tests:
             exp_annotations:
               summary: "coord has no backup from the last 26 hours."
               runbook: coord manual runbooks CoordBackupMissing
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordbackupmissing
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordbackupmissing
   - name: observers that are down don't endanger the quorum
     interval: 1m
     input_series:
@@ -617,7 +617,7 @@ tests:
             exp_annotations: &down
               summary: "No member of coord answers."
               runbook: coord manual runbooks CoordClusterDown
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordclusterdown
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordclusterdown
           - exp_labels: {severity: critical, job: coord, namespace: gone}
             exp_annotations: *down
   - name: two clusters have the same job, instances and term, and one loses its sessions
@@ -648,7 +648,7 @@ tests:
             exp_annotations:
               summary: "n1 has the condition next-start; coord doctor shows its cause and repair."
               runbook: coord manual runbooks CoordCondition
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordcondition
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordcondition
   - name: no consumer takes an item, and another one has failed
     interval: 1m
     input_series:
@@ -666,7 +666,7 @@ tests:
             exp_annotations:
               summary: "An item that was pushed 1h 20m 0s ago waits for a consumer."
               runbook: coord manual runbooks CoordQueueBacklog
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordqueuebacklog
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordqueuebacklog
       - eval_time: 30m
         alertname: CoordQueueItemsFailed
         exp_alerts:
@@ -674,7 +674,7 @@ tests:
             exp_annotations:
               summary: "The queues of coord have failed items: 1."
               runbook: coord manual runbooks CoordQueueItemsFailed
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordqueueitemsfailed
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordqueueitemsfailed
   - name: an item and a run hang, and a job fails; n3 has none of these gauges
     interval: 1m
     input_series:
@@ -700,7 +700,7 @@ tests:
             exp_annotations:
               summary: "A consumer has had an item of coord for 1h 20m 0s; it may hang."
               runbook: coord manual runbooks CoordQueueItemTakenLong
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordqueueitemtakenlong
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordqueueitemtakenlong
       - eval_time: 20m
         alertname: CoordJobOverdue
         exp_alerts:
@@ -708,7 +708,7 @@ tests:
             exp_annotations:
               summary: "A run in coord began 23h 20m 0s ago and is overdue: later starts fail."
               runbook: coord manual runbooks CoordJobOverdue
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordjoboverdue
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordjoboverdue
       - eval_time: 20m
         alertname: CoordJobFailed
         exp_alerts:
@@ -716,7 +716,7 @@ tests:
             exp_annotations:
               summary: "Jobs of coord whose last run counts as failed: 2."
               runbook: coord manual runbooks CoordJobFailed
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordjobfailed
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordjobfailed
   - name: healthy work often ends a little late
     interval: 1m
     input_series:
@@ -783,7 +783,7 @@ tests:
             exp_annotations:
               summary: "n1 has restarted at least 10 times within two hours."
               runbook: coord manual runbooks CoordMemberRestarts
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordmemberrestarts
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordmemberrestarts
       - {eval_time: 31m, alertname: CoordMemberRestarts, exp_alerts: []}
   - name: faults come back six times, and always end before their alerts fire
     interval: 1m
@@ -801,7 +801,7 @@ tests:
             exp_annotations:
               summary: "The fault of CoordReadOnly in coord has begun at least 6 times within two hours."
               runbook: coord manual runbooks CoordFaultRecurs
-              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordfaultrecurs
+              runbook_url: https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordfaultrecurs
     promql_expr_test:
       - expr: count by (alert, condition, instance, severity) (ALERTS{alertstate="firing"})
         eval_time: 80m

@@ -38,7 +38,7 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-var update = flag.Bool("update", false, "write docs/cli.md or docs/errors.md again")
+var update = flag.Bool("update", false, "write docs/reference/cli.md or docs/reference/errors.md again")
 
 // slowest is the time limit of each step, long enough for a busy machine.
 const slowest = 2 * time.Minute
@@ -513,9 +513,9 @@ func TestHelp(t *testing.T) {
 	})
 }
 
-// TestMarkdown: docs/cli.md is what the command says. -update writes it.
+// TestMarkdown: docs/reference/cli.md is what the command says. -update writes it.
 func TestMarkdown(t *testing.T) {
-	const page = "../../docs/cli.md"
+	const page = "../../docs/reference/cli.md"
 	r := execute(t.Context(), "", "docs", "markdown")
 	if *update {
 		if err := os.WriteFile(page, []byte(r.out), 0o644); err != nil {
@@ -523,7 +523,7 @@ func TestMarkdown(t *testing.T) {
 		}
 	}
 	if have, err := os.ReadFile(page); err != nil || string(have) != r.out {
-		t.Errorf("docs/cli.md is not up to date (%v): go test ./internal/cli -run TestMarkdown -update", err)
+		t.Errorf("docs/reference/cli.md is not up to date (%v): go test ./internal/cli -run TestMarkdown -update", err)
 	}
 }
 

@@ -130,7 +130,7 @@ func (m *markdown) globalFlags(root *cobra.Command) {
 	m.printf("\n## Global flags\n\n")
 	m.printf("Commands that send requests to a cluster take these flags, before or after the command. Each can be given in the\n")
 	m.printf("environment too. If a command has a flag of its own with the same letter, the letter means that flag after the command.\n")
-	m.printf("All flags take the same forms of [durations, sizes and counts](api-rules.md#durations-sizes-and-counts).\n\n")
+	m.printf("All flags take the same forms of [durations, sizes and counts](http.md#durations-sizes-and-counts).\n\n")
 	m.printf("| flag | environment variable | meaning |\n|---|---|---|\n")
 	_, global := splitFlags(root)
 	global.VisitAll(func(f *pflag.Flag) {

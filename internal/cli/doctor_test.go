@@ -353,7 +353,7 @@ func TestDoctor(t *testing.T) {
 				t.Fatal("no drill causes this finding")
 			}
 			if !strings.Contains(page, "\n| `"+check+"` |") {
-				t.Error("docs/conditions.md doesn't list this check")
+				t.Error("docs/reference/conditions.md doesn't list this check")
 			}
 			runDrill(t, c.members, c.configure, func(d *drill) {
 				c.run(d)

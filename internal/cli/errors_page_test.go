@@ -11,9 +11,9 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// TestErrorsPage: docs/errors.md has the exit codes of the help, and the table of package errcode. -update writes it.
+// TestErrorsPage: docs/reference/errors.md has the exit codes of the help, and the table of package errcode. -update writes it.
 func TestErrorsPage(t *testing.T) {
-	const page = "../../docs/errors.md"
+	const page = "../../docs/reference/errors.md"
 	m := &markdown{}
 	m.printf("%s", errorsIntroduction)
 	m.exitCodes()
@@ -29,7 +29,7 @@ func TestErrorsPage(t *testing.T) {
 		}
 	}
 	if have, err := os.ReadFile(page); err != nil || string(have) != m.String() {
-		t.Errorf("docs/errors.md is not up to date (%v): go test ./internal/cli -run TestErrorsPage -update", err)
+		t.Errorf("docs/reference/errors.md is not up to date (%v): go test ./internal/cli -run TestErrorsPage -update", err)
 	}
 }
 
@@ -46,7 +46,7 @@ const errorCodesIntroduction = `
 
 Each entry has the meaning of a code, and the hint that the HTTP API gives with it. The command and the Go client give hints in their
 own terms. In a hint, ` + "`{path}`" + ` stands for the node that the error is about, and ` + "`{parent}`" + ` for its parent.
-Before you repeat a write whose outcome is unknown, read [Retries](retries.md).
+Before you repeat a write whose outcome is unknown, read [Retries](../guide/retries.md).
 `
 
 const specificStatuses = "\nSome errors have a more specific status with the same code: 404 and 405 for unknown routes and methods (`unsupported`), 408 for a\n" +
@@ -65,7 +65,7 @@ func (m *markdown) exitCodes() {
 		m.printf("\n%s\n", paragraph)
 	}
 	m.printf("\nThe reference of [`coord status`](cli.md#coord-status), [`check`](cli.md#coord-check) and [`doctor`](cli.md#coord-doctor) has their exit codes.\n")
-	m.printf("[Troubleshooting](troubleshooting.md#exit-codes) says what to do after a member has exited.\n")
+	m.printf("[Troubleshooting](../operate/troubleshooting.md#exit-codes) says what to do after a member has exited.\n")
 }
 
 func (m *markdown) errorCode(code op.Code) {

@@ -38,12 +38,12 @@ func withoutMarks(page string) string {
 // TestManualArguments: a section can be named as messages, alerts and links name it.
 func TestManualArguments(t *testing.T) {
 	for _, c := range []struct{ args, first string }{
-		{strings.TrimPrefix(strings.Trim(manual.Ref("docs/errors.md#exit-codes"), "`"), "coord manual "), "## Exit codes"},
-		{"docs/errors.md Exit codes", "## Exit codes"},
+		{strings.TrimPrefix(strings.Trim(manual.Ref("docs/reference/errors.md#exit-codes"), "`"), "coord manual "), "## Exit codes"},
+		{"docs/reference/errors.md Exit codes", "## Exit codes"},
 		{"errors.html#exit-codes", "## Exit codes"},
 		{"Errors stale_token", "### `stale_token`"},
 		{"runbooks CoordNoLeader", "## CoordNoLeader"},
-		{"https://github.com/coord-kv/coord/blob/main/docs/runbooks.md#coordnoleader", "## CoordNoLeader"},
+		{"https://github.com/coord-kv/coord/blob/main/docs/operate/runbooks.md#coordnoleader", "## CoordNoLeader"},
 	} {
 		r := execute(t.Context(), "", strings.Fields("manual "+c.args)...)
 		if r.code != 0 || !strings.HasPrefix(r.out, c.first+"\n") {

@@ -37,7 +37,7 @@ func (r *Report) adviseOnFiles(f *Finding, subject string) {
 	case f.Kind == condition.NextStart.ID && subject == condition.LostFiles:
 		f.Steps = []Step{
 			NewStep("don't stop " + phrase.List(f.Members, "or") + ": with disk space, a member replaces lost files within seconds"),
-			NewStep("keep cleanup jobs out of the data directory; if this lasts, see " + manual.Ref("docs/troubleshooting.md#files-of-the-data-directory-are-missing-or-damaged")),
+			NewStep("keep cleanup jobs out of the data directory; if this lasts, see " + manual.Ref("docs/operate/troubleshooting.md#files-of-the-data-directory-are-missing-or-damaged")),
 		}
 	case f.Kind == condition.NextStart.ID && subject == dataDirOption:
 	default:
@@ -94,7 +94,7 @@ func (r *Report) adviseOnOlderCopy(f *Finding, name string) {
 	}
 	f.Steps = []Step{
 		keepDirectory(name),
-		NewStep("if a copy of the directories runs anywhere, or has run, stop it, and see " + manual.Ref("docs/backup.md#a-copy-beside-the-original")),
+		NewStep("if a copy of the directories runs anywhere, or has run, stop it, and see " + manual.Ref("docs/operate/recovery.md#a-copy-beside-the-original")),
 	}
 }
 

@@ -204,7 +204,7 @@ func (r *Report) withoutQuorum(causes []Finding, why string) Finding {
 			phrase.Plural(len(empty), "voter"), r.Voters, strings.Join(empty, ", "), cmp.Or(strings.Join(f.Members, ", "), "none"))
 		f.Steps = []Step{
 			NewStep("if the old directories or volumes exist, start these members with them: nothing is lost then"),
-			NewStep("otherwise restore from a survivor, whose directory you must keep; see " + manual.Ref("docs/backup.md#when-the-majority-is-lost")),
+			NewStep("otherwise restore from a survivor, whose directory you must keep; see " + manual.Ref("docs/operate/recovery.md#when-the-majority-is-lost")),
 		}
 	case slices.ContainsFunc(causes, func(f Finding) bool { return f.Kind == condition.PeerTooOld.ID }): // which has the repair
 		f.Problem = "the members of this release are no majority, and don't work with the older ones below"
@@ -218,7 +218,7 @@ func (r *Report) withoutQuorum(causes []Finding, why string) Finding {
 		f.Steps = []Step{
 			NewStep("start or reconnect "+down+", and "+wait.Advice, wait.Command...),
 			NewStep("only if a majority is lost for good, restore from a survivor, following "+
-				manual.Ref("docs/backup.md#when-the-majority-is-lost"), "coord", "restore", "--help"),
+				manual.Ref("docs/operate/recovery.md#when-the-majority-is-lost"), "coord", "restore", "--help"),
 		}
 	// In the next three cases, the repair is that of the conditions.
 	case r.names((*Member).holdsWrite) != nil:

@@ -1,5 +1,5 @@
 // Package treefile writes a subtree as YAML or JSON, reads such a file, and computes and applies
-// the difference between a file and a subtree. docs/export.md describes the format.
+// the difference between a file and a subtree. docs/operate/export.md describes the format.
 //
 // The package does no I/O of its own. A [Source] reads the subtree, in a member or over a
 // connection, and the caller sends the transactions. So coord import and the console share this

@@ -11,7 +11,7 @@ import (
 )
 
 // reason is why a connection ends. The protocol can't tell the client, so the reason goes to a metric and to the log.
-// docs/zookeeper-compatibility.md lists the names.
+// docs/zookeeper/compatibility.md lists the names.
 type reason struct {
 	name  string
 	level slog.Level

@@ -55,13 +55,13 @@ func TestReasons(t *testing.T) {
 }
 
 func TestManualHasAllReasons(t *testing.T) {
-	page, err := os.ReadFile("../../docs/zookeeper-compatibility.md")
+	page, err := os.ReadFile("../../docs/zookeeper/compatibility.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, r := range reasons {
 		if !strings.Contains(string(page), "`"+r.name+"`") {
-			t.Errorf("docs/zookeeper-compatibility.md lacks %s", r.name)
+			t.Errorf("docs/zookeeper/compatibility.md lacks %s", r.name)
 		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/coord-kv/coord/internal/lab"
 )
 
-var labUpdate = flag.Bool("update-diagrams", false, "write the diagrams of docs/consistency.md")
+var labUpdate = flag.Bool("update-diagrams", false, "write the diagrams of docs/reference/consistency.md")
 
 // labServe starts a lab, below a path as in the console. It calls before, which may be nil, for
 // each request.

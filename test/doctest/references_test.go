@@ -13,7 +13,7 @@ import (
 const root = "../.."
 
 // docs matches the pages of docs/.
-var docs = []string{"docs/*.md", "docs/internals/*.md", "docs/adr/*.md"}
+var docs = []string{"docs/*.md", "docs/internals/*.md", "docs/internals/decisions/*.md"}
 
 // TestReferences: the files, headings and tests that a page refers to exist.
 func TestReferences(t *testing.T) {

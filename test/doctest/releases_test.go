@@ -20,7 +20,7 @@ func TestOnlyUpgradePagesNameReleases(t *testing.T) {
 			continue
 		}
 		if found := remark.FindString(prose(t, page)); found != "" {
-			t.Errorf("%s has %q: move the remark to docs/upgrading.md", page, found)
+			t.Errorf("%s has %q: move the remark to docs/guide/operations.md#upgrade-a-cluster", page, found)
 		}
 	}
 }
@@ -37,7 +37,7 @@ func TestNoOldReleases(t *testing.T) {
 		}
 		for _, line := range linesWithOldReleases(name, readPage(t, file), support.OldestRelease) {
 			t.Errorf(`%s:%d names a release before %s. Delete what only that release needs. If stored data needs it, `+
-				`say so in the comment, or move the remark to "Old data" in docs/upgrading.md`, name, line, support.OldestRelease)
+				`say so in the comment, or move the remark to "Old data" in docs/guide/operations.md#upgrade-a-cluster`, name, line, support.OldestRelease)
 		}
 	}
 }
@@ -53,7 +53,7 @@ var (
 // a word for a stored format in the same or a neighbouring line excuses that, unless the line is
 // about a program of that release.
 func linesWithOldReleases(name, text, oldest string) []int {
-	if name == "docs/upgrading.md" {
+	if name == "docs/guide/operations.md#upgrade-a-cluster" {
 		text, _, _ = strings.Cut(text, "\n## Old data\n")
 	}
 	var found []int
@@ -85,7 +85,7 @@ func TestLinesWithOldReleases(t *testing.T) {
 		{"a.go", "// It serves members of release 0.40.", nil},
 		{"a.go", "// It waits in windows of N s.", nil},
 		{"README.md", "Data of N is smaller.", []int{1}},
-		{"docs/upgrading.md", "Since N.\n## Old data\nData of N is smaller.", []int{1}},
+		{"docs/guide/operations.md#upgrade-a-cluster", "Since N.\n## Old data\nData of N is smaller.", []int{1}},
 	} {
 		text := strings.ReplaceAll(c.text, " N", " 0.9")
 		if got := linesWithOldReleases(c.name, text, "0.40"); !slices.Equal(got, c.want) {

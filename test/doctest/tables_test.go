@@ -14,12 +14,12 @@ import (
 var update = flag.Bool("update", false, "write the table of metrics and the guides' programs again")
 
 const (
-	operations      = root + "/docs/operations.md"
-	troubleshooting = root + "/docs/troubleshooting.md"
-	metrics         = root + "/docs/metrics.md"
+	operations      = root + "/docs/guide/operations.md"
+	troubleshooting = root + "/docs/operate/troubleshooting.md"
+	metrics         = root + "/docs/reference/metrics.md"
 )
 
-// TestMetricsTable: the table of metrics in docs/metrics.md is up to date. The names come from a file that a test of
+// TestMetricsTable: the table of metrics in docs/reference/metrics.md is up to date. The names come from a file that a test of
 // package api compares with the real metrics.
 func TestMetricsTable(t *testing.T) {
 	text, err := os.ReadFile(metrics)
@@ -59,7 +59,7 @@ func metricsTable(list string) string {
 	return b.String() + "\n"
 }
 
-// TestExitCodes: docs/troubleshooting.md explains every exit code of a server.
+// TestExitCodes: docs/operate/troubleshooting.md explains every exit code of a server.
 func TestExitCodes(t *testing.T) {
 	text, err := os.ReadFile(troubleshooting)
 	if err != nil {
@@ -90,7 +90,7 @@ func TestOptionsExist(t *testing.T) {
 		t.Fatal(err)
 	}
 	help = append(help, " --endpoints --token "...) // of the client commands
-	for _, page := range []string{operations, "../../docs/consistency.md", "../../docs/configuration.md"} {
+	for _, page := range []string{operations, "../../docs/reference/consistency.md", "../../docs/reference/options.md"} {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

@@ -17,7 +17,7 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 )
 
-// kubectl runs the commands of docs/kubernetes-manifests.md without Kubernetes, which test/kube has. A pod is a process, and a volume
+// kubectl runs the commands of docs/operate/kubernetes-manifests.md without Kubernetes, which test/kube has. A pod is a process, and a volume
 // a directory.
 type kubectl struct {
 	*cluster // with a process for each pod that the page ever has
@@ -51,7 +51,7 @@ func (k *kubectl) set() *manifest { return k.all["StatefulSet/coord"] }
 // of the plain manifests lacks is on that of the chart.
 func commandsOf(t *testing.T, heading string) (lines []string) {
 	t.Helper()
-	pages := string(orPanic(os.ReadFile("../../docs/kubernetes-manifests.md"))) + string(orPanic(os.ReadFile("../../docs/kubernetes.md")))
+	pages := string(orPanic(os.ReadFile("../../docs/operate/kubernetes-manifests.md"))) + string(orPanic(os.ReadFile("../../docs/operate/kubernetes.md")))
 	_, text, _ := strings.Cut(pages, "# "+heading+"\n")
 	text, _, _ = strings.Cut(text, "\n#")
 

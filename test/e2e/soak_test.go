@@ -28,14 +28,14 @@ import (
 
 var soak = flag.Duration("soak", 0, "`duration` of TestSoak, such as 1h")
 
-// TestProcessMetrics: a member exports the series of its process that docs/metrics.md and the dashboards name.
+// TestProcessMetrics: a member exports the series of its process that docs/reference/metrics.md and the dashboards name.
 func TestProcessMetrics(t *testing.T) {
 	testenv.NeedLinux(t, "the series of the process come from /proc")
 	t.Parallel()
 	p := startCluster(t, 1).members[0]
 	p.must(t, "GET", "/debug/pprof/heap?gc=1", "", nil) // the live heap is 0 before the first collection
 	scrape, _ := p.must(t, "GET", "/metrics", "", nil)
-	for _, page := range []string{"../../docs/metrics.md", "../../docs/grafana/coord-overview.json"} {
+	for _, page := range []string{"../../docs/reference/metrics.md", "../../docs/grafana/coord-overview.json"} {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

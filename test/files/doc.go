@@ -9,7 +9,7 @@
 // In a cell, the members must go on, take writes again, and end their conditions. The exception is
 // a member that has lost all its files, which only saves its state. Then all members restart, and
 // must have every acknowledged write. That restart is like kill -9, except at the moment "stop".
-// For the cases in which a member loses its data, see docs/operations-rules.md.
+// For the cases in which a member loses its data, see docs/reference/members.md.
 //
 // The other tests are about single repairs, about members that can't write, and about a disk that has room again after a deletion.
 package files

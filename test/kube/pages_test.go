@@ -158,7 +158,7 @@ func (o *operator) expectOption(name, value string) {
 	o.expect("kubectl -n coord exec coord-0 -- /coord debug - --cpu 0s -q | tar -xzO --wildcards '*config.json' | tr -d '[:space:]' | grep -o '\""+name+"\"[^}]*'", `"value":"`+value+`"`)
 }
 
-// TestChart follows docs/kubernetes.md.
+// TestChart follows docs/operate/kubernetes.md.
 func TestChart(t *testing.T) {
 	o := newOperator(t)
 	const settled = "kubectl -n coord rollout status statefulset/coord"
@@ -259,7 +259,7 @@ func TestSingleMember(t *testing.T) {
 	o.expect("! helm -n coord install coord deploy/chart --set image="+image, "delete configmap coord-no-new-cluster")
 }
 
-// TestPlainPage follows docs/kubernetes-manifests.md.
+// TestPlainPage follows docs/operate/kubernetes-manifests.md.
 func TestPlainPage(t *testing.T) {
 	o := newOperator(t)
 	o.follow(plainPage, "Certificates")

@@ -170,9 +170,9 @@ func TestMemoryRequest(t *testing.T) {
 	}
 }
 
-// TestFilesOfTheManual renders the example of docs/chart.md.
+// TestFilesOfTheManual renders the example of docs/reference/chart.md.
 func TestFilesOfTheManual(t *testing.T) {
-	example := regexp.MustCompile("(?s)### Files and variables.*?```yaml\n(.*?)```").FindSubmatch(must(os.ReadFile(root + "/docs/chart.md")))[1]
+	example := regexp.MustCompile("(?s)### Files and variables.*?```yaml\n(.*?)```").FindSubmatch(must(os.ReadFile(root + "/docs/reference/chart.md")))[1]
 	all := objects(t, "--values", valuesFile(t, string(example)+"extraEnvFrom: [{secretRef: {name: more}}]"))
 	pod := fmt.Sprint(at(all["StatefulSet/coord"], "spec", "template", "spec"))
 	for _, want := range []string{

@@ -143,7 +143,7 @@ func TestGroups(t *testing.T) {
 // TestNamedFiles: the files and folders that the pages and maps for contributors name exist.
 func TestNamedFiles(t *testing.T) {
 	pages, _ := filepath.Glob("../../docs/internals/*.md")
-	adrs, _ := filepath.Glob("../../docs/adr/*.md")
+	adrs, _ := filepath.Glob("../../docs/internals/decisions/*.md")
 	maps, _ := filepath.Glob("../../internal/*/doc.go")
 	others := []string{"../../CONTRIBUTING.md", "../check/README.md", "../../api/doc.go", "../../session/doc.go"}
 	path := regexp.MustCompile("[` (](?:\\./)?((?:api|cmd|coord|fsm|internal|op|session|test|watch)(?:/[a-z0-9_-]+)+(?:\\.go)?)[` ,;)\n]")

@@ -18,7 +18,7 @@ import (
 	"github.com/coord-kv/coord/coord/lock"
 )
 
-// TestTour in package coord checks that docs/go-client.md shows these lines.
+// TestTour in package coord checks that docs/clients/go.md shows these lines.
 
 func spans(tracer trace.Tracer) coord.Trace {
 	return func(ctx context.Context, call coord.Call) (context.Context, func(error)) {

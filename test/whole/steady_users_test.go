@@ -19,7 +19,7 @@ import (
 	"github.com/coord-kv/coord/coord/queue"
 )
 
-// user is a client of TestSteadyUse. It deletes only what docs/sizing.md tells it to.
+// user is a client of TestSteadyUse. It deletes only what docs/operate/sizing.md tells it to.
 type user struct {
 	*steady
 	member *machine

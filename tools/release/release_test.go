@@ -33,7 +33,7 @@ import (
 
 const (
 	root = "../.."
-	// The platform of docs/install.md.
+	// The platform of docs/guide/install.md.
 	flags = "-platforms linux/amd64 -version v0.6.0 -image registry.example.com/coord"
 	base  = "coord_0.6.0_linux_amd64"
 )
@@ -135,7 +135,7 @@ func TestRelease(t *testing.T) {
 		site := untar(gunzip(files["coord_0.6.0_manual.tar.gz"]))
 		page := site["coord_0.6.0_manual/install.html"]
 		if !bytes.Contains(page, []byte(signature)) {
-			t.Errorf("the site lacks the page of docs/install.md; it has %q", site.names())
+			t.Errorf("the site lacks the page of docs/guide/install.md; it has %q", site.names())
 		}
 		if !bytes.Equal(archive[manualDir+"install.html"], page) || !bytes.Equal(debFiles(files)["usr/"+manualDir+"install.html"], page) {
 			t.Errorf("the archive or the deb lacks the site in %s", manualDir)
@@ -171,9 +171,9 @@ Error: failed to verify signature: …
 exit code 1
 ` + "```"
 
-// followManual runs the commands of docs/install.md that verify a release. Then it changes a file, and sees it refused.
+// followManual runs the commands of docs/guide/install.md that verify a release. Then it changes a file, and sees it refused.
 func followManual(t *testing.T, dir string) {
-	_, page, _ := strings.Cut(string(must(os.ReadFile(root+"/docs/install.md"))), "\n## Download and verify a release\n")
+	_, page, _ := strings.Cut(string(must(os.ReadFile(root+"/docs/guide/install.md"))), "\n## Download and verify a release\n")
 	page, _, _ = strings.Cut(page, "\n## ")
 	page += tampering
 	var all string

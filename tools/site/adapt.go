@@ -20,7 +20,7 @@ type site struct {
 // source returns the file of a chapter of docs/SUMMARY.md.
 func source(chapter string) string { return path.Join("docs", chapter) }
 
-// place returns the path of a file on the site. Pages outside docs/ get a folder, because SECURITY.md and docs/security.md would be
+// place returns the path of a file on the site. Pages outside docs/ get a folder, because SECURITY.md and docs/guide/accounts.md would be
 // one file on macOS and Windows.
 func place(file string) string {
 	if inside, ok := strings.CutPrefix(file, "docs/"); ok {

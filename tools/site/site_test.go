@@ -9,20 +9,20 @@ import (
 
 var files = fstest.MapFS{
 	"CHANGELOG.md": {}, "compose.yaml": {}, "bench/README.md": {},
-	"docs/errors.md": {}, "docs/adr/README.md": {}, "docs/examples/holder.py": {},
+	"docs/reference/errors.md": {}, "docs/internals/decisions/README.md": {}, "docs/examples/holder.py": {},
 }
 
 func TestAdapt(t *testing.T) {
-	s := site{files: files, ref: "v1", pages: map[string]bool{"docs/errors.md": true, "docs/adr/README.md": true, "CHANGELOG.md": true}}
+	s := site{files: files, ref: "v1", pages: map[string]bool{"docs/reference/errors.md": true, "docs/internals/decisions/README.md": true, "CHANGELOG.md": true}}
 	for _, c := range []struct{ page, text, want string }{
-		{"docs/errors.md", "[x](../CHANGELOG.md#new)", "[x](project/CHANGELOG.md#new)"},
-		{"CHANGELOG.md", "[`x`](docs/errors.md#exit-codes)", "[`x`](../errors.md#exit-codes)"},
-		{"docs/errors.md", "[x](adr) [y](examples/holder.py)", "[x](adr/README.md) [y](examples/holder.py)"},
-		{"docs/errors.md", "### GET /{a}/b/{c}\n", "### GET /{a}/b/\\{c\\}\n"},
-		{"docs/errors.md", "[x](examples)", "[x](" + repository + "/tree/v1/docs/examples)"},
-		{"docs/errors.md", "[x](../bench/README.md#run)", "[x](" + repository + "/blob/v1/bench/README.md#run)"},
-		{"docs/errors.md", "[x](#b) [y](https://example.com/a) [z](missing.md)", "[x](#b) [y](https://example.com/a) [z](missing.md)"},
-		{"docs/errors.md", "`f[x](adr)`\n```sh no-run: why\nf[x](adr)\n```\n[x](adr)", "`f[x](adr)`\n```sh\nf[x](adr)\n```\n[x](adr/README.md)"},
+		{"docs/reference/errors.md", "[x](../CHANGELOG.md#new)", "[x](project/CHANGELOG.md#new)"},
+		{"CHANGELOG.md", "[`x`](docs/reference/errors.md#exit-codes)", "[`x`](../errors.md#exit-codes)"},
+		{"docs/reference/errors.md", "[x](adr) [y](examples/holder.py)", "[x](adr/README.md) [y](examples/holder.py)"},
+		{"docs/reference/errors.md", "### GET /{a}/b/{c}\n", "### GET /{a}/b/\\{c\\}\n"},
+		{"docs/reference/errors.md", "[x](examples)", "[x](" + repository + "/tree/v1/docs/examples)"},
+		{"docs/reference/errors.md", "[x](../bench/README.md#run)", "[x](" + repository + "/blob/v1/bench/README.md#run)"},
+		{"docs/reference/errors.md", "[x](#b) [y](https://example.com/a) [z](missing.md)", "[x](#b) [y](https://example.com/a) [z](missing.md)"},
+		{"docs/reference/errors.md", "`f[x](adr)`\n```sh no-run: why\nf[x](adr)\n```\n[x](adr)", "`f[x](adr)`\n```sh\nf[x](adr)\n```\n[x](adr/README.md)"},
 	} {
 		if got := s.adapt(c.page, c.text); got != c.want {
 			t.Errorf("%q in %s becomes %q; want %q", c.text, c.page, got, c.want)

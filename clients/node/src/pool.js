@@ -1,4 +1,4 @@
-// The connections to one endpoint. docs/failover.md has the rules.
+// The connections to one endpoint. docs/clients/failover.md has the rules.
 import http from "node:http";
 import https from "node:https";
 import tls from "node:tls";

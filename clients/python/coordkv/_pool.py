@@ -1,4 +1,4 @@
-"""The connections to one endpoint. docs/failover.md has the rules."""
+"""The connections to one endpoint. docs/clients/failover.md has the rules."""
 
 from __future__ import annotations
 

@@ -33,7 +33,7 @@ new backup is complete and its checksums match. If FILE is a backup of another c
 instead. --timeout limits each wait for the member, not the whole download.
 
 If the cluster has lost its majority for good, --data-dir makes the backup from the directory of a stopped member.
-` + manual.Ref("docs/backup.md#when-the-majority-is-lost") + ` has the steps.`,
+` + manual.Ref("docs/operate/recovery.md#when-the-majority-is-lost") + ` has the steps.`,
 		Example: `  coord backup coord.backup
   coord backup - | gzip > "coord-$(date +%s).backup.gz"
   coord backup --data-dir /var/lib/coord last.backup`,

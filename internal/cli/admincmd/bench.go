@@ -46,7 +46,7 @@ bottleneck. The figures of the disk come from the metrics of one member, so name
 The nodes are below /coord-bench, and are deleted at the end. The
 results include the cluster, the network and this program, which share the CPUs if they run on one machine.
 Compare only results of the same setup. The comparison with other services is a separate program;
-see ` + manual.Ref("docs/performance.md") + `.`,
+see ` + manual.Ref("docs/reference/performance.md") + `.`,
 		Example: "  coord bench write\n  coord bench read --consistency eventual",
 	})
 	c.AddCommand(

@@ -82,7 +82,7 @@ func (x *memberChange) request(ctx context.Context, a *command.Invocation, befor
 	out := changeFailed(err, x.verb, x.Name)
 	if voters, up := countVoters(before); voters > 0 && 2*up <= voters {
 		out.Why += " (" + faultTolerance(before) + ")"
-		out.Next = "start the missing voters; if their data is lost, see " + manual.Ref("docs/backup.md#when-the-majority-is-lost")
+		out.Next = "start the missing voters; if their data is lost, see " + manual.Ref("docs/operate/recovery.md#when-the-majority-is-lost")
 	}
 	return nil, out
 }

@@ -38,7 +38,7 @@ copy the data from the first. The cluster serves once a majority of the list run
 
 Stop all members of the old cluster before, and never start them on their old directories again. All sessions end,
 unless the backup comes from "coord zookeeper import". Zxids and fencing tokens continue above those of the old cluster,
-if this machine's clock is right. See ` + manual.Ref("docs/backup.md") + `.`,
+if this machine's clock is right. See ` + manual.Ref("docs/guide/backup.md") + `.`,
 		Example: `  coord restore coord.backup --config /etc/coord.yaml
   coord restore coord.backup --name n1 --data-dir /var/lib/coord --cluster n1=10.0.0.1:7071,n2=10.0.0.2:7071,n3=10.0.0.3:7071`,
 		Args: backupArgs(0),

@@ -14,7 +14,7 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// The numbers in this file suit a team of about 100 processes. docs/teams.md has them in a table.
+// The numbers in this file suit a team of about 100 processes. docs/operate/teams.md has them in a table.
 
 const mib = 1 << 20
 
@@ -247,6 +247,6 @@ func (s *teamSetup) warnOfSum() {
 	if limit := s.cluster.MemoryLimit; limit > 0 && sum > float64(limit) {
 		s.a.Warn("the quotas of %s allow about %.0f MiB, but max-data is %s, so a few leaks together can stop everybody's writes; "+
 			"lower the quotas or add memory; see %s",
-			phrase.Plural(len(teams), "team"), sum/mib, phrase.Mebibytes(limit), manual.Ref("docs/teams.md#choose-the-quotas"))
+			phrase.Plural(len(teams), "team"), sum/mib, phrase.Mebibytes(limit), manual.Ref("docs/operate/teams.md#choose-the-quotas"))
 	}
 }

@@ -31,7 +31,7 @@ you add -y. With -o json, the list has every name. A second run finishes an inte
 
 Exit code 1: it has only listed, or has failed. 3: there is no such team. 4: the account is an administrator, or yours.
 
-See ` + manual.Ref("docs/teams.md#remove-a-team") + `.`,
+See ` + manual.Ref("docs/operate/teams.md#remove-a-team") + `.`,
 		Example:           "  coord teams rm shop\n  coord teams rm shop -y",
 		Args:              positional("name of the team"),
 		ValidArgsFunction: g.CompleteName(listTeams),

@@ -29,7 +29,7 @@ func newZooKeeper(g *command.Globals) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "zookeeper",
 		Short: "Move data and sessions from ZooKeeper, and back",
-		Long:  "Move data and sessions from ZooKeeper to coord, and back. " + manual.Ref("docs/zookeeper-move.md") + " has the steps.",
+		Long:  "Move data and sessions from ZooKeeper to coord, and back. " + manual.Ref("docs/zookeeper/move.md") + " has the steps.",
 	}
 	c.AddCommand(newImport(g), newFollow(g), newOpen(g), newExport(g), newExtent(g), newNewest(g), newServes(g), newStep(g))
 	return command.Parent(c)

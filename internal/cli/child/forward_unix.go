@@ -115,13 +115,13 @@ func (p *Process) forward(grace, drain time.Duration, instead func(*Process)) {
 func (p *Process) warnOf(r report) {
 	if r.WaitsFor != "" {
 		p.warn("keeping %s until the end of %s, which coord has no permission to stop; wait, or use sudo kill; see %s",
-			p.grant, r.WaitsFor, manual.Ref("signals.md#jobs-under-sudo"))
+			p.grant, r.WaitsFor, manual.Ref("docs/reference/signals.md#jobs-under-sudo"))
 	}
 	if r.Stopped != "" {
-		p.warn("also stopped %s, which the program had started in another Unix session; see %s", r.Stopped, manual.Ref("signals.md#daemons"))
+		p.warn("also stopped %s, which the program had started in another Unix session; see %s", r.Stopped, manual.Ref("docs/reference/signals.md#daemons"))
 	}
 	if r.Remaining != "" {
-		p.warn("left %s running, which coord can't stop; see %s", r.Remaining, manual.Ref("signals.md#processes-that-coord-cant-end"))
+		p.warn("left %s running, which coord can't stop; see %s", r.Remaining, manual.Ref("docs/reference/signals.md#processes-that-coord-cant-end"))
 	}
 }
 

@@ -27,7 +27,7 @@ func retryLimits(c *Cluster) (all []health.Finding) {
 
 		f := finding(severity, who+" "+problem,
 			step(advice+", or raise the limit with coord limits if max-data has room; see "+
-				manual.Ref("docs/retries.md#how-many-writes-a-second")))
+				manual.Ref("docs/reference/retries.md#how-many-writes-a-second")))
 		if account, ok := strings.CutPrefix(u.Client, "user:"); ok {
 			f.Steps = append(f.Steps, step("if it is a leak, contain it with coord accounts set "+account+" --results SIZE"))
 		}

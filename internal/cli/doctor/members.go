@@ -39,7 +39,7 @@ func quorum(c *Cluster) []health.Finding {
 	}, health.KindMajorityLost)
 	if h.Platform.Name == platform.Pod && h.Cluster != "" && h.Up < h.Needed {
 		c.amend(func(f *health.Finding) {
-			f.Steps = append(f.Steps, step("in Kubernetes, the commands for that are in "+manual.Ref("docs/kubernetes.md#when-the-majority-is-lost")))
+			f.Steps = append(f.Steps, step("in Kubernetes, the commands for that are in "+manual.Ref("docs/operate/kubernetes.md#when-the-majority-is-lost")))
 		}, health.KindQuorum, health.KindMajorityLost)
 	}
 	return nil

@@ -26,7 +26,7 @@ func newExport(g *command.Globals) *cobra.Command {
 		Short: "Write a subtree as a YAML or JSON file",
 		Long: `Write a node and everything below it to FILE, or to standard output. The file has the data, access control lists and
 quotas of one state, and nothing that changes by itself, so it suits git. Ephemeral nodes are left out. coord import
-applies the file; ` + manual.Ref("docs/export.md") + ` describes it. If the file is to replace the subtree after a loss, add
+applies the file; ` + manual.Ref("docs/operate/export.md") + ` describes it. If the file is to replace the subtree after a loss, add
 --for-restore: otherwise sequence numbers and the ids of queues can be used twice.
 
 The format is YAML, or JSON with -o json or if FILE ends in .json. FILE is replaced only when the export is complete.

@@ -25,7 +25,7 @@ func newTxn(g *command.Globals) *cobra.Command {
 		Short: "Execute several operations in one transaction",
 		Long: `Execute several operations in one transaction: all of them or none. The transaction is JSON in the
 format of /v1/txn, from a file or standard input. If all "checks" hold, the "ops" are executed, otherwise the
-"else", if there is one. ` + manual.Ref("docs/http-reference.md#operations") + ` describes the operations, which include reads,
+"else", if there is one. ` + manual.Ref("docs/reference/routes.md#operations") + ` describes the operations, which include reads,
 access control lists and quotas.
 
 An idempotency key belongs to the session of the transaction. But coord lock and similar commands open a new session for

@@ -100,7 +100,7 @@ func (m *Member) warnIfForeign() {
 	if ms := m.membership(); !m.warned && len(ms.Members) > 1 && m.isForeign(ms) {
 		m.warned = true
 		m.log.Warn("not connecting to the members' stored addresses, because the cluster list has none of them: this may be a copy of a data directory",
-			"repair", "if other members haven't moved, put their present addresses into the list; see "+manual.Ref("docs/members.md#change-an-address"))
+			"repair", "if other members haven't moved, put their present addresses into the list; see "+manual.Ref("docs/operate/members.md#change-an-address"))
 	}
 }
 

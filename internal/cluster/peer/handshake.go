@@ -234,7 +234,7 @@ func (p *peer) outdated(g hello) error {
 	}
 	if acked := p.net.cfg.Acked(p.id); g.last < acked {
 		return fmt.Errorf("member %x (%q) has a log up to entry %d, but had acknowledged entry %d: its data directory is an older copy or has lost data; see %s",
-			p.id, g.from.Name, g.last, acked, manual.Ref("docs/troubleshooting.md#exit-codes"))
+			p.id, g.from.Name, g.last, acked, manual.Ref("docs/operate/troubleshooting.md#exit-codes"))
 	}
 	return nil
 }

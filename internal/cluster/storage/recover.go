@@ -85,7 +85,7 @@ func addAdvice(dir string, err error) error {
 		return refuseAccess(dir, err)
 	}
 	if _, ok := errors.AsType[*CorruptError](err); ok {
-		return fmt.Errorf("couldn't open the data directory: %w; nothing in %s was changed: keep a copy, and see %s", err, dir, manual.Ref("docs/troubleshooting.md#exit-codes"))
+		return fmt.Errorf("couldn't open the data directory: %w; nothing in %s was changed: keep a copy, and see %s", err, dir, manual.Ref("docs/operate/troubleshooting.md#exit-codes"))
 	}
 	return fmt.Errorf("couldn't open the data directory: %w", err)
 }

@@ -5,7 +5,7 @@
 // that leaves nothing to repair, or whose effect is a condition.
 //
 // To add a condition, describe it in kinds.go, and call [List.Set], or [List.Raise] and [List.Clear]. TestPage says what
-// docs/conditions.md needs.
+// docs/reference/conditions.md needs.
 package condition
 
 import (

@@ -64,7 +64,7 @@ var (
 	PeerTooOld = define(Kind{
 		ID: "peer-too-old", Name: "peer-link", Severity: Warning, Problem: "a peer is too old",
 		Repair: "upgrade NAME too; if the old members are the majority, stop them all first. " +
-			"To avoid that outage, go back, and upgrade one release at a time. See " + manual.Ref("docs/upgrading.md"),
+			"To avoid that outage, go back, and upgrade one release at a time. See " + manual.Ref("docs/guide/operations.md#upgrade-a-cluster"),
 	})
 	PeerNoReconnect = define(Kind{
 		ID: "peer-no-reconnect", Name: "peer-link", Severity: Warning, Problem: "new connections to a peer fail, so the next restart would separate the members",
@@ -227,7 +227,7 @@ var (
 )
 
 // ifReadOnly is for a directory that the operator finds writable, and a member under systemd doesn't.
-var ifReadOnly = "if it is read-only for the member, see " + manual.Ref("docs/troubleshooting.md#read-only-file-system")
+var ifReadOnly = "if it is read-only for the member, see " + manual.Ref("docs/operate/troubleshooting.md#read-only-file-system")
 
 // Backups.
 var (

@@ -117,7 +117,7 @@ var table = map[op.Code]Info{
 	op.UnknownField: {
 		Title: "The request has a field that does not exist here", Status: 400, Exit: 2, ZooKeeper: -8,
 		HTTP:    "Remove or correct the fields that are listed in field_errors. /openapi.json has the valid fields.",
-		Command: "correct what is named above; " + manual.Ref("docs/http-reference.md") + " has the fields that exist",
+		Command: "correct what is named above; " + manual.Ref("docs/reference/routes.md") + " has the fields that exist",
 		Go:      "Correct the arguments of the call.",
 	},
 	op.FutureZxid: {

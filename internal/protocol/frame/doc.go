@@ -1,9 +1,9 @@
 // Package frame implements the binary protocol between the Go client and a member. It uses WebSocket messages with the
-// subprotocol coord.v1.bin, and each message has one or more frames. docs/websocket.md describes the order of frames.
+// subprotocol coord.v1.bin, and each message has one or more frames. docs/reference/websocket.md describes the order of frames.
 //
 // The protocol has the requests, sessions and close codes of the JSON form, with the same names, and refuses the same requests. It has
 // no requests for locks, elections and instances, because its clients run these recipes themselves. They wait for their turn with await
-// (docs/adr/0010-an-await-is-a-read-that-waits.md).
+// (docs/internals/decisions/0010-an-await-is-a-read-that-waits.md).
 //
 // # Encoding
 //

@@ -1,5 +1,5 @@
 // Package shard has the nodes and the plan of a set of shards, which are spread over its workers.
-// Package coord/shard runs a worker, and docs/shards.md describes shards for their users.
+// Package coord/shard runs a worker, and docs/guide/shards.md describes shards for their users.
 //
 //	/shards/orders                  {"recipe":"shards","count":64}
 //	/shards/orders/workers/ID       ephemeral: a worker that takes shards; the data is its value

@@ -20,9 +20,9 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// docs/limits.md has the current limits.
+// docs/reference/limits.md has the current limits.
 func TestPageOfLimits(t *testing.T) {
-	const page = "../../../docs/limits.md"
+	const page = "../../../docs/reference/limits.md"
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)

@@ -9,11 +9,11 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the generated parts of docs/configuration.md again")
+var update = flag.Bool("update", false, "write the generated parts of docs/reference/options.md again")
 
-const page = "../../../docs/configuration.md"
+const page = "../../../docs/reference/options.md"
 
-// docs/configuration.md has the current list of options.
+// docs/reference/options.md has the current list of options.
 func TestPage(t *testing.T) {
 	text, err := os.ReadFile(page)
 	if err != nil {
@@ -37,7 +37,7 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// index lists the options of each group, with a link to the group's table in docs/cli.md.
+// index lists the options of each group, with a link to the group's table in docs/reference/cli.md.
 func index() string {
 	var groups []string
 	names := map[string][]string{}

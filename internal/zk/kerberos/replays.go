@@ -17,7 +17,7 @@ const (
 // and it is safe for concurrent use.
 //
 // The cache is in memory. The RFC has a server that has lost its cache refuse all logins for maxSkew, but after each restart that
-// would outlast the sessions of its clients. It also has servers with the same key share one cache; docs/zookeeper.md advises a key
+// would outlast the sessions of its clients. It also has servers with the same key share one cache; docs/zookeeper/clients.md advises a key
 // for each member instead.
 type Replays struct {
 	mu       sync.Mutex

@@ -14,7 +14,7 @@ import (
 	"github.com/coord-kv/coord/test/zookeeper/servers"
 )
 
-// TestJavaGuide runs the blocks of docs/java.md, on an open cluster, as a team with TLS, and
+// TestJavaGuide runs the blocks of docs/clients/java.md, on an open cluster, as a team with TLS, and
 // through an outage.
 func TestJavaGuide(t *testing.T) {
 	if *on != "coord" {
@@ -45,7 +45,7 @@ func TestJavaGuide(t *testing.T) {
 
 // guideBlocks returns the page's blocks in a language.
 func guideBlocks(t *testing.T, language string) (all []string) {
-	page, err := os.ReadFile("../../../docs/java.md")
+	page, err := os.ReadFile("../../../docs/clients/java.md")
 	must(t, err)
 
 	block := regexp.MustCompile("(?ms)^```" + language + `\b[^\n]*\n(.*?)^` + "```")

@@ -138,7 +138,7 @@ func (s *site) run(args string) string {
 func (s *site) asShown(args string) {
 	s.t.Helper()
 	out := s.run(args)
-	page, err := os.ReadFile(os.Getenv("CHECKOUT") + "/docs/zookeeper-move.md")
+	page, err := os.ReadFile(os.Getenv("CHECKOUT") + "/docs/zookeeper/move.md")
 	must(s.t, err)
 	shown := regexp.MustCompile(`(?s)\$ \./move\.sh ` + args + "\n(.*?)(```|\\$ )").FindSubmatch(page)
 	if shown != nil && !regexp.MustCompile("(?s)"+strings.ReplaceAll(regexp.QuoteMeta(string(shown[1])), "…", ".*")).MatchString(out) {

@@ -6,7 +6,7 @@ import java.util.concurrent.LinkedBlockingQueue;
 import org.apache.curator.framework.state.ConnectionState;
 
 /**
- * Calls the classes of docs/java.md for guide_test.go. The argument is the connect string.
+ * Calls the classes of docs/clients/java.md for guide_test.go. The argument is the connect string.
  *
  * The commands "lock PATH", "lead PATH" and "serve PORT" start a thread, and "interrupt" stops it.
  * Work prints its token, and then waits for "return" or "throw". After "watch", the end of a session
