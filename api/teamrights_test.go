@@ -9,7 +9,7 @@ import (
 )
 
 // TestWhereTeamDiffers has the rows of "Where a team differs from an administrator" in
-// docs/reference/access.md#rules-of-access-and-tls.
+// docs/reference/access.md.
 func TestWhereTeamDiffers(t *testing.T) {
 	f := newClosed(t)
 	for _, node := range []string{"/queues/jobs", "/barriers/gate"} {

@@ -31,6 +31,15 @@ func (r *report) originOf(x *row) string {
 	return "One run on " + hardware + "."
 }
 
+// mainMachine returns the machine of the first published row.
+func (r *report) mainMachine() string {
+	if len(r.rows) == 0 {
+		return ""
+	}
+	_, machine, _ := strings.Cut(r.rows[0].origin, " on ")
+	return strings.TrimSuffix(machine, ".")
+}
+
 // origins has the origins of a table's rows. Rows of all but the first one get a mark, so that nobody compares two machines unawares.
 type origins []string
 

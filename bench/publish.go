@@ -11,13 +11,15 @@ import (
 
 const beginMark, endMark = "<!-- written by: go run -C bench . -write -->", "<!-- end -->"
 
+const performancePage = "docs/reference/performance.md"
+
 // files returns the new content of the documents under root, by path.
 func (r *report) files(root string) (map[string][]byte, error) {
 	all := map[string][]byte{filepath.Join(root, "docs/images/performance.svg"): r.plot()}
 	for name, blocks := range map[string][]func(io.Writer){
 		"docs/operate/sizing.md": {r.writeNodeMemory},
-		"README.md":      {r.writer(headline)},
-		"docs/reference/performance.md": {
+		"README.md":              {r.writer(headline)},
+		performancePage: {
 			r.writeSoftware, r.writer(rateTable), r.writer(commandTable), r.writer(pauseTable), r.writer(sizeTable),
 			r.writeLarge, r.writeMove, r.writeCPU,
 		},
@@ -37,7 +39,11 @@ func (r *report) files(root string) (map[string][]byte, error) {
 			}
 			var block strings.Builder
 			write(&block)
-			all[file] = fmt.Appendf(all[file], "%s%s\n\n%s\n\n%s", before, beginMark, strings.TrimSpace(block.String()), endMark)
+			text := strings.TrimSpace(block.String())
+			if name == performancePage && len(all[file]) > 0 { // its first block has named the machine
+				text = strings.ReplaceAll(text, " on "+r.mainMachine()+".", ".")
+			}
+			all[file] = fmt.Appendf(all[file], "%s%s\n\n%s\n\n%s", before, beginMark, text, endMark)
 			rest = after
 		}
 		all[file] = append(all[file], rest...)
@@ -63,7 +69,9 @@ func (r *report) publish(root string) error {
 	return nil
 }
 
-func (r *report) writeSoftware(out io.Writer) { fmt.Fprintln(out, "Versions:", r.software()) }
+func (r *report) writeSoftware(out io.Writer) {
+	fmt.Fprintf(out, "Measured on %s.\nVersions: %s\n", r.mainMachine(), r.software())
+}
 
 // writeOthers writes the rows that no other table has. Each figure has one place, so the tables
 // that compare a variant with one of these figures give a ratio instead of repeating it.

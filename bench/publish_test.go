@@ -13,6 +13,7 @@ import (
 func newRoot(t *testing.T) string {
 	root := t.TempDir()
 	if err := errors.Join(os.MkdirAll(filepath.Join(root, "docs/images"), 0o700),
+		os.Mkdir(filepath.Join(root, "docs/reference"), 0o700), os.Mkdir(filepath.Join(root, "docs/operate"), 0o700),
 		os.WriteFile(filepath.Join(root, "README.md"), []byte("before\n"+beginMark+"\n"+endMark+"\nafter\n"), 0o600),
 		os.WriteFile(filepath.Join(root, "docs/reference/performance.md"), []byte(strings.Repeat(beginMark+"outdated"+endMark+" kept", 8)), 0o600),
 	); err != nil {
@@ -64,7 +65,8 @@ func TestPublish(t *testing.T) {
 		"---|\n| set 64x1 | 1/s | 25,000 | 1.25 × |"+end,
 		"---|\n| set 64x1 | 1/s | 0.50 × |  |"+end,
 		"---|\n| set 64x1 | 1/s | 90,000 | 0.33 × |"+end)
-	contains(t, root, "docs/reference/performance.md", "Versions: etcd 3.", "| writes | 30,000 | 20,000 | 10,000 |", "| a write | 9.98 | 15 | 30 |")
+	contains(t, root, "docs/reference/performance.md", "Measured on one machine.\nVersions: etcd 3.", "| writes | 30,000 | 20,000 | 10,000 |\n\nOne run.\n",
+		"| a write | 9.98 | 15 | 30 |")
 	contains(t, root, "README.md", "before\n"+beginMark, "| three members | coord | ZooKeeper | etcd |",
 		"---|\n| pause after the leader's process is killed | 30 ms | 20 ms | 10 ms |"+end+"\nafter\n")
 	var plot struct {

@@ -6,5 +6,5 @@ import "embed"
 
 // Pages has the pages for users, and their table of contents.
 //
-//go:embed *.md
+//go:embed *.md guide clients operate zookeeper reference
 var Pages embed.FS

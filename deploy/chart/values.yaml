@@ -59,7 +59,7 @@ tls:
 # The ports for ZooKeeper's clients: 2181 without TLS, and 2281 with it.
 zookeeper: {plain: false, tls: false}
 
-# Options of the members, as in "coord manual configuration", such as log-level: debug.
+# Options of the members, as in "coord manual options", such as log-level: debug.
 options: {}
 
 # A ServiceMonitor and the alert rules, for the Prometheus Operator. Both get the labels.

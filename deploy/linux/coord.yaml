@@ -16,7 +16,7 @@ backup-dir: /var/backups/coord
 # The journal keeps deleted values, for coord history and coord undo. This turns it off:
 #journal-size: 0
 
-# Only if you have ZooKeeper's clients; see "coord manual zookeeper".
+# Only if you have ZooKeeper's clients; see "coord manual zookeeper/clients".
 # This port needs tls-dir:
 #zk-tls-listen: ":2281"
 # This port isn't encrypted. For clients on other machines, name an address that they can reach:

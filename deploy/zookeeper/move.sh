@@ -36,7 +36,7 @@ done
 usage() {
   cat >&2 <<END
 usage: $0 check|standby|cut-over|open|import|check-back|back [FLAG...]
-The usual order is check, standby, cut-over. For the guide, run on a server: coord manual zookeeper-move
+The usual order is check, standby, cut-over. For the guide, run on a server: coord manual zookeeper/move
 END
   exit 2
 }

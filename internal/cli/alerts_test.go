@@ -329,7 +329,7 @@ func readDocs(t *testing.T, name string) string {
 func TestAlerts(t *testing.T) {
 	testenv.Long(t)
 	testenv.NeedProcesses(t)
-	rules, runbooks := readDocs(t, "prometheus/alerts.yml"), readDocs(t, "runbooks.md")
+	rules, runbooks := readDocs(t, "prometheus/alerts.yml"), readDocs(t, "operate/runbooks.md")
 	var tested []string
 	for _, c := range alertDrills {
 		alerts := strings.Fields(c.alerts)

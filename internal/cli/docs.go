@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -75,9 +76,9 @@ func writeManPages(dir string, root *cobra.Command) error {
 	return errors.Join(errs...)
 }
 
-// writeMarkdown writes all commands as one page. Apart from [programHelp], each section has the
-// whole help, even where that repeats another section or a guide, because a reader looks up one
-// command and needs its warnings.
+// writeMarkdown writes all commands as one page. Apart from shared flags and what all commands say
+// about running a program, each section has the whole help, even where that repeats another section
+// or a guide, because a reader looks up one command and needs its warnings.
 func writeMarkdown(w io.Writer, root *cobra.Command) error {
 	m := &markdown{}
 	m.printf("# Commands (CLI)\n\n<!-- written by: go test ./internal/cli -run TestMarkdown -update -->\n\n")
@@ -95,6 +96,7 @@ func writeMarkdown(w io.Writer, root *cobra.Command) error {
 		m.printf("| %s | %s |\n", g.title, strings.Join(links, ", "))
 	}
 	m.globalFlags(root)
+	m.sharedFlags(root)
 	m.programs()
 	visit(root, func(c *cobra.Command) {
 		if c != root {
@@ -122,6 +124,7 @@ func anchor(c *cobra.Command) string { return strings.ReplaceAll(c.CommandPath()
 // markdown builds a page.
 type markdown struct {
 	strings.Builder
+	shared map[string]bool // the lines of the flags that "Shared flags" describes
 }
 
 func (m *markdown) printf(format string, args ...any) { fmt.Fprintf(m, format, args...) }
@@ -138,6 +141,36 @@ func (m *markdown) globalFlags(root *cobra.Command) {
 	})
 }
 
+// sharedFlags writes the flags that several commands have with the same meaning and default. Of the
+// meanings of one name, it takes only the most frequent one, so that a link to it is unambiguous.
+func (m *markdown) sharedFlags(root *cobra.Command) {
+	const minCommands = 3
+
+	count, commonest := map[string]int{}, map[string]string{}
+	visit(root, func(c *cobra.Command) {
+		own, _ := splitFlags(c)
+		for _, set := range own {
+			set.VisitAll(func(f *pflag.Flag) {
+				line := flagLine(f)
+				count[line]++
+				if count[line] >= minCommands && count[line] > count[commonest[f.Name]] {
+					commonest[f.Name] = line
+				}
+			})
+		}
+	})
+
+	m.printf("\n## Shared flags\n\nA command takes those of these flags that its section names.\n\n")
+	m.shared = map[string]bool{}
+	for _, name := range slices.Sorted(maps.Keys(commonest)) {
+		m.shared[commonest[name]] = true
+		m.WriteString(commonest[name])
+	}
+}
+
+// programCodes matches the paragraph on exit codes that several commands share.
+var programCodes = lazy.Regexp(strings.ReplaceAll(regexp.QuoteMeta(wrapper.CodesHelp), `%\[1\]s`, ".+") + "\n?")
+
 // programHelp matches the paragraphs that the commands that run a program share. Its group is what
 // the command holds, such as "the lock".
 var programHelp = lazy.Regexp(strings.Replace(regexp.QuoteMeta(wrapper.EnvHelp), `%\[1\]s`, "(.+)", 1))
@@ -147,7 +180,7 @@ const programLink = `
 If $1 is lost, the program is stopped. By then, another client may already have taken its place.
 Only writes with the fencing token are always safe.
 
-[Running a program](#running-a-program) has the signals and the common variables. The program's environment also has:
+[Running a program](#running-a-program) has the signals, the exit codes and the common variables. The program's environment also has:
 `
 
 // programs writes those paragraphs as a section.
@@ -157,18 +190,23 @@ func (m *markdown) programs() {
 	m.printf("\n## Running a program\n\n")
 	m.printf("This applies to `coord lock`, and to the commands that run a program while they hold a leadership, an item or the like.\n")
 	m.printf("%s the variables that the command lists.\n", shared)
-	m.printf("\nThe command ends with the exit code of the program, or with [123 and above](errors.md#exit-codes).\n")
-	m.printf("[Signals and terminals](signals.md) has the exact rules for interrupts, daemons and Ctrl-C.\n")
+	m.printf(wrapper.CodesHelp+" The section of a command says if its codes differ.\n", "the lock")
+	m.printf("\n[Signals and terminals](signals.md) has the exact rules for interrupts, daemons and Ctrl-C.\n")
 }
 
 // guides maps top-level commands to the pages that show how to use them.
 var guides = map[string]string{
-	"contexts": "contexts", "lock": "locks", "elect": "elections", "once": "cron", "barrier": "barriers",
-	"locks": "locks", "elections": "elections", "queues": "queues", "barriers": "barriers", "latches": "barriers", "groups": "barriers",
-	"shards": "shards", "services": "discovery", "config": "app-config", "sessions": "sessions", "leases": "sessions",
-	"export": "export", "import": "export", "history": "history", "undo": "history",
-	"accounts": "security", "rules": "access", "tls": "tls", "serve": "production", "members": "members",
-	"backup": "backup", "restore": "backup", "upgrade": "upgrading", "doctor": "troubleshooting",
+	"lock": "guide/locks", "locks": "guide/locks", "elect": "guide/elections", "elections": "guide/elections",
+	"once": "guide/cron", "queues": "guide/queues", "shards": "guide/shards", "services": "guide/discovery",
+	"config": "guide/config", "sessions": "guide/sessions", "leases": "guide/sessions", "accounts": "guide/accounts",
+	"rules": "guide/accounts", "serve": "guide/production", "backup": "guide/backup", "restore": "guide/backup",
+	"upgrade": "guide/operations",
+
+	"contexts": "operate/contexts", "export": "operate/export", "import": "operate/export", "history": "operate/history",
+	"undo": "operate/history", "tls": "operate/tls", "members": "operate/members", "doctor": "operate/troubleshooting",
+
+	"barrier": "reference/barriers", "barriers": "reference/barriers", "latches": "reference/barriers",
+	"groups": "reference/barriers",
 }
 
 func (m *markdown) command(c *cobra.Command) {
@@ -178,9 +216,10 @@ func (m *markdown) command(c *cobra.Command) {
 	}
 
 	help := programHelp().ReplaceAllString(cmp.Or(c.Long, c.Short+"."), programLink)
+	help = programCodes().ReplaceAllString(help, "")
 	m.printf("\n%s\n", fenced(strings.TrimSpace(help)))
 	if page := guides[c.Name()]; page != "" && c.Parent() == c.Root() {
-		m.printf("\nSee also [the guide](%s.md).\n", page)
+		m.printf("\nSee also [the guide](../%s.md).\n", page)
 	}
 	if c.Example != "" {
 		m.printf("\n```sh no-run: example\n%s\n```\n", unindent(c.Example))
@@ -208,8 +247,20 @@ func (m *markdown) flags(set *pflag.FlagSet) {
 	}
 
 	m.printf("\n")
-	set.VisitAll(func(f *pflag.Flag) { m.printf("- %s: %s\n", flagName(f), flagUsage(f)) })
+	var shared []string
+	set.VisitAll(func(f *pflag.Flag) {
+		if m.shared[flagLine(f)] {
+			shared = append(shared, "`--"+f.Name+"`")
+		} else {
+			m.WriteString(flagLine(f))
+		}
+	})
+	if len(shared) > 0 {
+		m.printf("- [shared](#shared-flags): %s\n", strings.Join(shared, ", "))
+	}
 }
+
+func flagLine(f *pflag.Flag) string { return "- " + flagName(f) + ": " + flagUsage(f) + "\n" }
 
 func flagName(f *pflag.Flag) string {
 	name := "`--" + f.Name + "`"

@@ -44,9 +44,14 @@ func TestManPages(t *testing.T) {
 }
 
 // TestReferenceHasWholeHelp: a command's section of the manual has each line of its description
-// and its examples, and the meaning of each of its own flags. It links to the paragraphs on running
-// a program instead of repeating them.
+// and its examples, and the meaning of each of its own flags. It links to shared flags and to the
+// paragraphs on running a program instead of repeating them.
 func TestReferenceHasWholeHelp(t *testing.T) {
+	sharedFlags, err := readManual([]string{"cli", "shared-flags"})
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	visit(allCommands(), func(c *cobra.Command) {
 		if !c.HasParent() {
 			return
@@ -59,10 +64,17 @@ func TestReferenceHasWholeHelp(t *testing.T) {
 		text = strings.ReplaceAll(text, `\|`, "|")
 
 		help := programHelp().ReplaceAllString(cmp.Or(c.Long, c.Short), "\n(#running-a-program)\n$1 is lost\n")
+		help = programCodes().ReplaceAllString(help, "\n(#running-a-program)\n")
 		want := strings.Split(help+"\n"+c.Example, "\n")
 		own, _ := splitFlags(c)
 		for _, set := range own {
-			set.VisitAll(func(f *pflag.Flag) { want = append(want, "`--"+f.Name+"`: "+f.Usage) })
+			set.VisitAll(func(f *pflag.Flag) {
+				if strings.Contains(sharedFlags, flagLine(f)) {
+					want = append(want, "(#shared-flags)", "`--"+f.Name+"`")
+				} else {
+					want = append(want, "`--"+f.Name+"`: "+f.Usage)
+				}
+			})
 		}
 
 		for _, line := range want {

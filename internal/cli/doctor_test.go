@@ -345,7 +345,7 @@ var doctorDrills = map[string]struct {
 
 func TestDoctor(t *testing.T) {
 	testenv.Long(t)
-	_, page, _ := strings.Cut(readDocs(t, "conditions.md"), "\n## Checks\n")
+	_, page, _ := strings.Cut(readDocs(t, "reference/conditions.md"), "\n## Checks\n")
 	for _, check := range doctor.Checks() {
 		t.Run(check, func(t *testing.T) {
 			c, ok := doctorDrills[check]

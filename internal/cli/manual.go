@@ -3,6 +3,8 @@ package cli
 import (
 	"fmt"
 	"io"
+	"path"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -10,7 +12,6 @@ import (
 	changelog "github.com/coord-kv/coord"
 	"github.com/coord-kv/coord/docs"
 	"github.com/coord-kv/coord/internal/base/lazy"
-	"github.com/coord-kv/coord/internal/base/manual"
 	"github.com/coord-kv/coord/internal/cli/command"
 )
 
@@ -21,14 +22,15 @@ func newManual(stdio command.Stdio) *cobra.Command {
 		Long: `Print a page of this release's manual, or one section of it, as Markdown. Without PAGE, list the pages. The pages are
 part of the program, so this needs no cluster and no network.
 
-PAGE may also be a title, the target of a link, such as backup.md#restore-a-cluster, or the runbook_url of an alert.
+PAGE needs no folder. If the guide and the reference both have it, you get the guide, unless only the reference has
+SECTION. PAGE may also be a title, the target of a link in a page, or the runbook_url of an alert.
 In the changelog, SECTION may be the number of a release.
 
 A typo in PAGE is forgiven. Other words are a search, which may be a whole question: the command lists the ten sections
 that match best, and exits with 3. The search leaves out the changelog. Put -- before a question that has a flag.
 
 For a browser, with pictures and a search, the packages install the manual as /usr/share/doc/coord/manual/index.html.`,
-		Example: "  coord manual\n  coord manual locks | less\n  coord manual runbooks CoordNoLeader\n  coord manual errors stale_token\n  coord manual changelog 0.11\n  coord manual how do I restore a backup",
+		Example: "  coord manual\n  coord manual locks | less\n  coord manual reference/locks\n  coord manual runbooks CoordNoLeader\n  coord manual errors stale_token\n  coord manual changelog 0.11\n  coord manual how do I restore a backup",
 		RunE: func(_ *cobra.Command, args []string) error {
 			text, err := readManual(args)
 			if err != nil {
@@ -45,43 +47,56 @@ For a browser, with pictures and a search, the packages install the manual as /u
 // readManual returns the text that the arguments of coord manual select.
 func readManual(args []string) (string, error) {
 	if len(args) == 0 {
-		return manualContents()
+		return listPages(manualPages()), nil
+	}
+	if pages := pagesInFolder(args[0]); len(args) == 1 && len(pages) > 0 {
+		return listPages(pages), nil
 	}
 
 	file, anchor, _ := strings.Cut(args[0], "#")
 	file, _, _ = strings.Cut(file, "?") // the site's search adds a query to its links
-	name, rest := manual.Name(file), strings.Fields(anchor+" "+strings.Join(args[1:], " "))
+	name, rest := path.Base(pagePath(file)), strings.Fields(anchor+" "+strings.Join(args[1:], " "))
 
-	// A word may name one page and begin the title of another, so the section decides.
-	named := place{name, rest}
-	for _, p := range append([]place{named}, placesByTitle(append([]string{file}, rest...))...) {
+	// A word may name several pages and begin the title of another, so the section decides.
+	var named []place
+	for _, page := range pagesNamed(file) {
+		named = append(named, place{page, rest})
+	}
+	for _, p := range slices.Concat(named, placesByTitle(append([]string{file}, rest...))) {
 		if text := p.text(); text != "" {
 			return text, nil
 		}
 	}
 
-	page := readPage(name)
-	if page == "" { // the first word may be in a title by chance
-		if meant := misspeltPage(name); meant != "" {
-			return readManual(append([]string{meant}, rest...))
-		}
-		return "", noPage(args)
+	if len(named) > 0 {
+		return "", noSection(named)
 	}
+	if meant := misspeltPage(name); meant != "" {
+		return readManual(append([]string{meant}, rest...))
+	}
+	return "", noPage(args) // the first word may be in a title by chance
+}
 
-	_, others := section(page, named.anchor())
-	why := "it has " + strings.Join(others, ", ")
-	if list := listMatches(append([]string{name}, rest...)); list != "" {
-		why += "\n" + list
+// noSection returns the error for a section that none of the pages with a name has.
+func noSection(named []place) error {
+	var why []string
+	for _, p := range named {
+		_, others := section(readPage(p.page), p.anchor())
+		why = append(why, p.page+" has "+strings.Join(others, ", "))
 	}
-	return "", &command.Error{
-		Code: command.ExitNotFound, Err: fmt.Errorf("the page %s has no section %q", name, named.anchor()),
-		Why: why, Next: "coord manual " + name,
+	first := named[0]
+	if list := listMatches(append([]string{path.Base(first.page)}, first.section...)); list != "" {
+		why = append(why, list)
+	}
+	return &command.Error{
+		Code: command.ExitNotFound, Err: fmt.Errorf("the page %s has no section %q", first.page, first.anchor()),
+		Why: strings.Join(why, "\n"), Next: "coord manual " + first.page,
 	}
 }
 
 // place is a page, or a section of it. Neither has to exist.
 type place struct {
-	page    string
+	page    string   // its path
 	section []string // the words of its heading or anchor
 }
 
@@ -124,11 +139,11 @@ func cutRelease(page string, words []string) (text string, rest []string) {
 
 // readPage returns a page without the marks for its generators and tests, or an empty text if there
 // is no such page.
-func readPage(name string) string {
-	if name == changelogPage {
+func readPage(page string) string {
+	if page == changelogPage {
 		return changelog.Text
 	}
-	source, _ := docs.Pages.ReadFile(name + ".md")
+	source, _ := docs.Pages.ReadFile(page + ".md")
 
 	var text strings.Builder
 	text.Grow(len(source))
@@ -151,29 +166,6 @@ func readPage(name string) string {
 
 // testMark matches the first line of a code block with words after its language, which are for the tests of the examples.
 var testMark = lazy.Regexp("(?m)^( *```\\w+) .*$")
-
-// contentsEntry matches the title of a part, or the link to a page that is in the program.
-var contentsEntry = lazy.Regexp(`(?m)^# (.+)\n\n- |\[(.+)\]\(([\w-]+|\.\./CHANGELOG)\.md\)$`)
-
-// manualContents lists the pages by their parts. It leaves out a part whose pages aren't in the program.
-func manualContents() (string, error) {
-	summary, err := docs.Pages.ReadFile("SUMMARY.md")
-	if err != nil {
-		return "", err
-	}
-	var b strings.Builder
-	part := ""
-	for _, m := range contentsEntry().FindAllStringSubmatch(string(summary), -1) {
-		if m[1] != "" {
-			part = m[1] + ":\n"
-			b.WriteString("\n")
-			continue
-		}
-		fmt.Fprintf(&b, "%s  %-24s %s\n", part, manual.Name(m[3]), m[2])
-		part = ""
-	}
-	return strings.TrimSpace(b.String()) + "\n\nUse \"coord manual PAGE\" to read a page.\n", nil
-}
 
 // passage is a heading with its text, up to the next heading of any depth.
 type passage struct {

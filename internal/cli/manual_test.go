@@ -11,21 +11,52 @@ import (
 	"github.com/coord-kv/coord/internal/base/manual"
 )
 
-// TestManualPages: the list has each page, and the command that a message names prints it.
+// TestManualPages: the list has each page, under a name that prints it.
 func TestManualPages(t *testing.T) {
 	list := execute(t.Context(), "", "manual")
-	files, err := fs.Glob(docs.Pages, "[a-z]*.md")
-	if err != nil || len(files) == 0 || !strings.HasPrefix(list.out, "Start:\n") {
+	files, err := fs.Glob(docs.Pages, "*/*.md")
+	if err != nil || len(files) == 0 || !strings.HasPrefix(list.out, "Guide:\n") {
 		t.Fatalf("the pages are %q (%v), and coord manual gives %+v", files, err, list)
 	}
-	for _, file := range files {
-		if !strings.Contains(list.out, "\n  "+manual.Name(file)+" ") {
-			t.Errorf("coord manual doesn't list %s", file)
+
+	printed := map[string]bool{}
+	for _, m := range regexp.MustCompile(`(?m)^  (\S+)`).FindAllStringSubmatch(list.out, -1) {
+		printed[strings.TrimSpace(execute(t.Context(), "", "manual", m[1]).out)] = true
+	}
+	for _, file := range append(files, "faq.md", "coming-from.md") {
+		if !printed[withoutMarks(readDocs(t, file))] {
+			t.Errorf("no name in the list of coord manual prints %s", file)
 		}
-		args := strings.Fields(strings.Trim(manual.Ref("docs/"+file), "`"))
-		if r := execute(t.Context(), "", args[1:]...); r.code != 0 || strings.TrimSpace(r.out) != withoutMarks(readDocs(t, file)) {
-			t.Errorf("%s exits with %d, and doesn't print %s: %s", args, r.code, file, r.err)
+	}
+}
+
+// TestManualFolders: a name needs no folder. If several pages have it, the section or the folder
+// decides, and otherwise the guide is first.
+func TestManualFolders(t *testing.T) {
+	for args, want := range map[string]place{
+		"locks":                         {page: "guide/locks"},
+		"old/locks.md":                 {page: "guide/locks"},
+		"reference/locks":               {page: "reference/locks"},
+		"reference locks":               {page: "reference/locks"},
+		`..\Reference\Locks.md`:         {page: "reference/locks"},
+		"locks lock delays":             {"reference/locks", []string{"lock-delays"}},
+		"compatibility":                 {page: "reference/compatibility"},
+		"zookeeper compatibility":       {page: "zookeeper/compatibility"},
+		"zookeeper-move":                {page: "zookeeper/move"},
+		"compatibility what-is-missing": {"zookeeper/compatibility", []string{"what-is-missing"}},
+	} {
+		if got, err := readManual(strings.Fields(args)); err != nil || got != want.text() {
+			t.Errorf("coord manual %s gives %.40q (%v); want %v", args, got, err, want)
 		}
+	}
+
+	r := execute(t.Context(), "", "manual", "clients")
+	if !strings.Contains(r.out, "\n  python ") || strings.Contains(r.out, "\n  locks ") {
+		t.Errorf("coord manual clients gives %+v; want the list of that folder alone", r)
+	}
+	r = execute(t.Context(), "", "manual", "locks", "nothing")
+	if !strings.Contains(r.err, "guide/locks has take-turns") || !strings.Contains(r.err, "reference/locks has ") {
+		t.Errorf("coord manual locks nothing gives %+v; want the sections of both pages", r)
 	}
 }
 
@@ -50,7 +81,7 @@ func TestManualArguments(t *testing.T) {
 			t.Errorf("coord manual %s gives %+v; want the section %q", c.args, r, c.first)
 		}
 	}
-	for args, want := range map[string]string{"nothing": `no page "nothing"`, "errors nothing": "it has exit-codes, "} {
+	for args, want := range map[string]string{"nothing": `no page "nothing"`, "errors nothing": "errors has exit-codes, "} {
 		if r := execute(t.Context(), "", strings.Fields("manual "+args)...); r.code != 3 || !strings.Contains(r.err, want) {
 			t.Errorf("coord manual %s gives %+v; want exit code 3 and %q", args, r, want)
 		}
@@ -61,27 +92,27 @@ func TestManualArguments(t *testing.T) {
 // that only one title has.
 func TestManualTitles(t *testing.T) {
 	for title, name := range map[string]string{
-		"tutorial":                  "getting-started",
-		"Watches":                   "staying-current",
-		"Errors-and-exit-codes":     "errors",
-		"http api create operation": "http-reference create-operation",
-		"commands#global-flags":     "cli global-flags",
-		"lock":                      "locks",
-		"Sessions and time":         "sessions", // without its topics
-		"Locks: mutex, read-write lock, semaphore": "locks",
-		"semaphore":                             "locks",
-		"locks-rules":                           "lock-rules",
-		"services":                              "discovery",
-		"lock-rules.html?highlight=x#transfers": "lock-rules transfers",
-		"queue":                                 "queues",
-		"session":                               "sessions",
-		"watch":                                 "staying-current", // another title has this word
-		"retry":                                 "retries",
-		"backups":                               "backup",
-		"nodes":                                 "concepts", // not the page on Node.js
-		"lock with curl":                        "locks with-curl",
-		"Python with asyncio":                   "python-asyncio", // begins with the name of another page
-		"Other languages":                       "other-languages",
+		"Watches":                      "watches",
+		"Errors-and-exit-codes":        "errors",
+		"http routes create operation": "routes create-operation",
+		"commands#global-flags":        "cli global-flags",
+		"lock":                         "locks",
+		"Sessions and time":            "sessions", // without its topics
+		"Locks: mutex, read-write lock, semaphore, fencing": "locks",
+		"semaphore":                            "locks",
+		"Reference of locks":                   "reference/locks",
+		"services":                             "discovery",
+		"counters":                             "barriers",
+		"elections.html?highlight=x#transfers": "reference/elections transfers",
+		"queue":                                "queues",
+		"session":                              "sessions",
+		"watch":                                "watches", // another title has this word
+		"retry":                                "retries",
+		"backups":                              "backup",
+		"nodes":                                "reference/nodes", // not the page on Node.js
+		"node":                                 "clients/node",
+		"Python frameworks":                    "python-frameworks", // begins with the name of another page
+		"Other languages":                      "clients/http",
 	} {
 		got, err := readManual(strings.Fields(title))
 		if want, _ := readManual(strings.Fields(name)); err != nil || got != want {
@@ -100,9 +131,9 @@ func TestManualTypos(t *testing.T) {
 	for typed, name := range map[string]string{
 		"lcoks":                "locks",
 		"Troubleshoting":       "troubleshooting",
-		"tutoral":              "getting-started",
+		"tutoral":              "tutorial",
 		"limts.md#the-reserve": "limits the-reserve",
-		"lock-rulse transfers": "lock-rules transfers",
+		"electoins transfers":  "reference/elections transfers",
 	} {
 		got, err := readManual(strings.Fields(typed))
 		if want, _ := readManual(strings.Fields(name)); err != nil || got != want {
@@ -119,18 +150,18 @@ func TestManualTypos(t *testing.T) {
 // answer is among the first three.
 func TestManualSearch(t *testing.T) {
 	for words, want := range map[string]string{
-		"lost majority":   "backup when-the-majority-is-lost",
+		"lost majority":   "recovery when-the-majority-is-lost",
 		"lost quorum":     "troubleshooting no-quorum",
-		"locks renew":     "locks with-curl",
+		"locks renew":     "grants renewing",
 		"STALE_TOKEN":     "errors stale_token",
-		"lock delay":      "lock-rules lock-delays",
-		"python settings": "library-rules settings", // only the page's title has "Python"
-		"gomemlimit":      "limits ",
+		"lock delay":      "reference/locks lock-delays",
+		"python settings": "libraries settings", // only the page's title has "Python"
+		"gomemlimit":      "sizing ",
 		"leader fails":    "performance when-the-leader-fails", // one title has "leader"
 
 		// No section has all the words of these.
 		"How do I restore a backup?":             "backup restore-a-cluster",
-		"what are the steps to replace a member": "members replace",
+		"what are the steps to replace a member": "operations replace",
 	} {
 		r := execute(t.Context(), "", strings.Fields("manual "+words)...)
 		listed := strings.Split(r.err, "\n  coord manual ")[1:]
@@ -189,9 +220,9 @@ func TestManualChangelog(t *testing.T) {
 
 // TestManualMarks: the marks for generators and for the tests of the examples aren't printed.
 func TestManualMarks(t *testing.T) {
-	for _, title := range pageTitles() {
-		if page := readPage(title.page); strings.Contains(page, "<!--") || strings.Contains(page, "-->") {
-			t.Errorf("coord manual %s prints a comment; give it one line of its own", title.page)
+	for _, p := range manualPages() {
+		if page := readPage(p.path); strings.Contains(page, "<!--") || strings.Contains(page, "-->") {
+			t.Errorf("coord manual %s prints a comment; give it one line of its own", p.name)
 		}
 	}
 

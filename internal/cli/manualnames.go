@@ -3,47 +3,48 @@ package cli
 import (
 	"cmp"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
-	"github.com/coord-kv/coord/docs"
-	"github.com/coord-kv/coord/internal/base/manual"
 	"github.com/coord-kv/coord/internal/base/suggest"
 )
 
 // pageOfWord has the words that would otherwise select no page, or a wrong one.
 var pageOfWord = map[string]string{
-	"application": "app-config", "counters": "barriers", "for": "runbooks", "groups": "barriers", "jobs": "cron",
-	"nodejs": "node", "nodes": "concepts", "service": "discovery", "share": "teams",
+	"application": "guide/config", "jobs": "guide/cron", "nodejs": "clients/node", "service": "guide/discovery",
 }
 
 // placesByTitle returns what the words may name, the likeliest first. The first words are a title
-// or a name, in the singular or plural, and the others a section. The last resort is the only page
-// whose title has the first word, or else the only one whose topics have it.
+// or a name, perhaps after its folder, in the singular or plural. The others are a section. The
+// last resort is the only page whose title has the first word, or else the only one whose topics
+// have it.
 func placesByTitle(words []string) (places []place) {
 	const maxTitleWords = 20 // without it, the time would grow with the square of a pasted text
-	titles := pageTitles()
 
 	for n := min(len(words), maxTitleWords); n > 0; n-- {
 		typed := slug(strings.Join(words[:n], " "))
 		if page := cmp.Or(pageOfWord[typed], pageOfWord[singular(typed)]); page != "" {
 			places = append(places, place{page, words[n:]})
 		}
-		for _, t := range titles {
-			if one := singulars(typed); one == singulars(t.page) || one == singulars(t.slug) || typed == t.slug+t.topics {
-				places = append(places, place{t.page, words[n:]})
+		for _, p := range manualPages() {
+			title, topics := p.titleSlugs()
+			names := []string{path.Base(p.path), strings.ReplaceAll(p.path, "/", "-"), title, title + topics}
+			if slices.ContainsFunc(names, func(name string) bool { return singulars(name) == singulars(typed) }) {
+				places = append(places, place{p.path, words[n:]})
 			}
 		}
 	}
 
 	var inTitle, inTopics []place
 	word := "-" + slug(words[0]) + "-"
-	for _, t := range titles {
+	for _, p := range manualPages() {
+		title, topics := p.titleSlugs()
 		switch {
-		case strings.Contains("-"+t.slug+"-", word):
-			inTitle = append(inTitle, place{t.page, words[1:]})
-		case strings.Contains(t.topics+"-", word):
-			inTopics = append(inTopics, place{t.page, words[1:]})
+		case strings.Contains("-"+title+"-", word):
+			inTitle = append(inTitle, place{p.path, words[1:]})
+		case strings.Contains(topics+"-", word):
+			inTopics = append(inTopics, place{p.path, words[1:]})
 		}
 	}
 	if len(inTitle) == 0 {
@@ -59,9 +60,10 @@ func placesByTitle(words []string) (places []place) {
 // manual has is no typo: whoever looks for "lacks" doesn't mean the page locks.
 func misspeltPage(word string) string {
 	pages := map[string]string{}
-	for _, t := range pageTitles() {
-		pages[t.slug] = t.page
-		pages[t.page] = t.page
+	for _, p := range manualPages() {
+		title, _ := p.titleSlugs()
+		pages[title] = p.name
+		pages[path.Base(p.path)] = path.Base(p.path)
 	}
 
 	nearest := suggest.Nearest(word, slices.Sorted(maps.Keys(pages)))
@@ -82,19 +84,8 @@ func singulars(slug string) string {
 	return strings.Join(words, "-")
 }
 
-// pageTitle is an entry of the contents. It may list topics after a colon, as in "Locks: mutex".
-type pageTitle struct {
-	page, slug string
-	topics     string // "", or a slug after a hyphen
-}
-
-func pageTitles() (titles []pageTitle) {
-	summary, _ := docs.Pages.ReadFile("SUMMARY.md") // embedded
-	for _, m := range contentsEntry().FindAllStringSubmatch(string(summary), -1) {
-		if m[3] != "" {
-			title, _, _ := strings.Cut(m[2], ":")
-			titles = append(titles, pageTitle{manual.Name(m[3]), slug(title), slug(m[2])[len(slug(title)):]})
-		}
-	}
-	return titles
+// titleSlugs returns the slug of a page's title, and that of its topics, which begins with a hyphen.
+func (p manualPage) titleSlugs() (title, topics string) {
+	title, _, _ = strings.Cut(p.title, ":")
+	return slug(title), slug(p.title)[len(slug(title)):]
 }

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"io/fs"
 	"maps"
 	"math"
 	"slices"
@@ -11,7 +10,6 @@ import (
 	"sync"
 	"unicode"
 
-	"github.com/coord-kv/coord/docs"
 	"github.com/coord-kv/coord/internal/base/lazy"
 	"github.com/coord-kv/coord/internal/base/manual"
 	"github.com/coord-kv/coord/internal/cli/command"
@@ -58,14 +56,15 @@ var linkTarget = lazy.Regexp(`\]\([^)\s]*\)`)
 // searchedSections leaves out the changelog, because its history would crowd out the pages that
 // describe this release. Its callers share the result, and must not change it.
 var searchedSections = sync.OnceValue(func() (sections []searchedSection) {
-	files, _ := fs.Glob(docs.Pages, "[a-z]*.md") // the pattern is valid
-	for _, file := range files {
-		page := manual.Name(file)
-		all := passages(readPage(page))
+	for _, page := range manualPages() {
+		if page.path == changelogPage {
+			continue
+		}
+		all := passages(readPage(page.path))
 		for _, p := range all {
 			s := searchedSection{
-				args:    page,
-				title:   searchable(page + " " + all[0].anchor),
+				args:    page.name,
+				title:   searchable(manual.Name(page.path) + " " + all[0].anchor),
 				heading: searchable(p.anchor),
 				text:    searchable(linkTarget().ReplaceAllString(p.text, " ")),
 			}

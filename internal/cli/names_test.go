@@ -2,7 +2,6 @@ package cli
 
 import (
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -48,8 +47,13 @@ func TestNames(t *testing.T) {
 // TestShownNames: the manual, which includes every help text, uses no alias.
 func TestShownNames(t *testing.T) {
 	root := allCommands()
-	pages, _ := filepath.Glob("../../docs/*.md")
-	for _, page := range append(pages, "../../README.md") {
+	pages := []string{"../../README.md"}
+	for _, p := range manualPages() {
+		if p.path != changelogPage {
+			pages = append(pages, "../../docs/"+p.path+".md")
+		}
+	}
+	for _, page := range pages {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)

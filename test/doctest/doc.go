@@ -1,4 +1,4 @@
-// Package doctest runs the examples of README.md, docs/ and docs/internals/ against real servers, and checks their
+// Package doctest runs the examples of README.md and docs/ against real servers, and checks their
 // links. It has only tests.
 //
 // The blocks of a page run in their order, in a directory for the page, and can call coord and curl. A page starts with
@@ -35,7 +35,7 @@
 //
 // # The second run
 //
-// TestExamplesInCompany runs README.md and each page of docs/ again, as a team in a company would:
+// TestExamplesInCompany runs README.md and each page for users again, as a team in a company would:
 //
 //   - The member has TLS, and the caller is an account with limits that isn't an administrator.
 //   - Each coord command of the page gets --context, but the programs that it runs don't. The

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coord-kv/coord/internal/base/manual"
 	"github.com/coord-kv/coord/test/testenv"
 )
 
@@ -50,11 +51,37 @@ func callsRef(n ast.Node) bool {
 	return ok && function.Sel.Name == "Ref"
 }
 
+// TestRefs: the command in a message prints the text that its literal names, although it lacks the
+// folder, and a page of another folder may have the same name.
+func TestRefs(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	call := regexp.MustCompile(`manual\.Ref\("(docs/[^"]+\.md[^"]*)"\)`)
+	links := map[string]bool{}
+	for _, file := range sourceFiles(t) {
+		if strings.HasSuffix(file, ".go") {
+			for _, m := range call.FindAllStringSubmatch(readPage(t, file), -1) {
+				links[m[1]] = true
+			}
+		}
+	}
+	if len(links) == 0 {
+		t.Error("no message names the manual")
+	}
+
+	for link := range links {
+		args := strings.Fields(strings.Trim(manual.Ref(link), "`"))[2:]
+		if printManual(t, args...) != printManual(t, link) {
+			t.Errorf("%s doesn't print %s; link to a section that only this page has", manual.Ref(link), link)
+		}
+	}
+}
+
 // TestManualInShippedFiles: each coord manual that alerts, the chart and other shipped files name prints a text.
 func TestManualInShippedFiles(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
-	command := regexp.MustCompile("[`\"]coord manual ([\\w -]+)[`\"]")
+	command := regexp.MustCompile("[`\"]coord manual ([\\w /-]+)[`\"]")
 	found := 0
 	for _, file := range sourceFiles(t) {
 		if name := filepath.ToSlash(file); strings.Contains(name, "/deploy/") || strings.HasSuffix(name, "/docs/prometheus/alerts.yml") {

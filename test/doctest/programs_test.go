@@ -8,13 +8,13 @@ import (
 )
 
 // shownProgram matches a link to a program that ends its paragraph, and the block after it.
-var shownProgram = regexp.MustCompile(`(?s)(\]\((examples/[\w/.]+)\):\n\n` + "```\\w+\n).*?```")
+var shownProgram = regexp.MustCompile(`(?s)(\]\(\.\./(examples/[\w/.]+)\):\n\n` + "```\\w+\n).*?```")
 
 // TestShownPrograms: the guides show the programs that CI runs. The pages have copies, because
 // they are also read in the repository and in a terminal, where nothing can include a file.
 func TestShownPrograms(t *testing.T) {
 	shown := map[string]bool{}
-	for _, page := range pages(t, "docs/*.md") {
+	for _, page := range pages(t, userPages...) {
 		old := readPage(t, page)
 		current := shownProgram.ReplaceAllStringFunc(old, func(block string) string {
 			parts := shownProgram.FindStringSubmatch(block)

@@ -12,8 +12,20 @@ import (
 
 const root = "../.."
 
-// docs matches the pages of docs/.
-var docs = []string{"docs/*.md", "docs/internals/*.md", "docs/internals/decisions/*.md"}
+var (
+	// userPages matches the manual for users.
+	userPages = []string{
+		"docs/*.md", "docs/guide/*.md", "docs/clients/*.md", "docs/operate/*.md", "docs/zookeeper/*.md", "docs/reference/*.md",
+	}
+
+	// docs matches all pages of docs/.
+	docs = []string{"docs/*.md", "docs/*/*.md", "docs/internals/decisions/*.md"}
+)
+
+// inDocs returns the path of a page in docs/, or in the root if it is outside docs/.
+func inDocs(page string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(filepath.ToSlash(page), root+"/"), "docs/")
+}
 
 // TestReferences: the files, headings and tests that a page refers to exist.
 func TestReferences(t *testing.T) {

@@ -11,16 +11,16 @@ import (
 	"github.com/coord-kv/coord/internal/protocol/support"
 )
 
-// TestOnlyUpgradePagesNameReleases: the other pages describe one release and one state version.
-func TestOnlyUpgradePagesNameReleases(t *testing.T) {
+// TestOnlyOnePageNamesReleases: the other pages describe one release and one state version.
+func TestOnlyOnePageNamesReleases(t *testing.T) {
 	t.Parallel()
 	remark := regexp.MustCompile(`(?i)releases?\s+(up to |before )?0\.\d|state\s+version\s+\d`)
-	for _, page := range pages(t, "docs/*.md", "clients/*/README.md") {
-		if name := filepath.Base(page); name == "upgrading.md" || name == "compatibility.md" {
+	for _, page := range append(pages(t, userPages...), pages(t, "clients/*/README.md")...) {
+		if inDocs(page) == "reference/compatibility.md" {
 			continue
 		}
 		if found := remark.FindString(prose(t, page)); found != "" {
-			t.Errorf("%s has %q: move the remark to docs/guide/operations.md#upgrade-a-cluster", page, found)
+			t.Errorf("%s has %q: move the remark to docs/reference/compatibility.md", page, found)
 		}
 	}
 }
@@ -37,7 +37,7 @@ func TestNoOldReleases(t *testing.T) {
 		}
 		for _, line := range linesWithOldReleases(name, readPage(t, file), support.OldestRelease) {
 			t.Errorf(`%s:%d names a release before %s. Delete what only that release needs. If stored data needs it, `+
-				`say so in the comment, or move the remark to "Old data" in docs/guide/operations.md#upgrade-a-cluster`, name, line, support.OldestRelease)
+				`say so in the comment, or move the remark to "Old data" in docs/reference/compatibility.md`, name, line, support.OldestRelease)
 		}
 	}
 }
@@ -53,7 +53,7 @@ var (
 // a word for a stored format in the same or a neighbouring line excuses that, unless the line is
 // about a program of that release.
 func linesWithOldReleases(name, text, oldest string) []int {
-	if name == "docs/guide/operations.md#upgrade-a-cluster" {
+	if name == "docs/reference/compatibility.md" {
 		text, _, _ = strings.Cut(text, "\n## Old data\n")
 	}
 	var found []int
@@ -85,7 +85,7 @@ func TestLinesWithOldReleases(t *testing.T) {
 		{"a.go", "// It serves members of release 0.40.", nil},
 		{"a.go", "// It waits in windows of N s.", nil},
 		{"README.md", "Data of N is smaller.", []int{1}},
-		{"docs/guide/operations.md#upgrade-a-cluster", "Since N.\n## Old data\nData of N is smaller.", []int{1}},
+		{"docs/reference/compatibility.md", "Since N.\n## Old data\nData of N is smaller.", []int{1}},
 	} {
 		text := strings.ReplaceAll(c.text, " N", " 0.9")
 		if got := linesWithOldReleases(c.name, text, "0.40"); !slices.Equal(got, c.want) {

@@ -13,7 +13,7 @@ import (
 func TestRolloutStopsAtTwoHosts(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
-	functions := regexp.MustCompile(`(?m)^\$ (begin|finish)\(\) .*\n`).FindAllString(readPage(t, root+"/docs/guide/locks.md"), -1)
+	functions := regexp.MustCompile(`(?m)^\$ (begin|finish)\(\) .*\n`).FindAllString(readPage(t, root+"/docs/reference/locks.md"), -1)
 	if len(functions) != 2 {
 		t.Fatalf("the guide defines %q, want begin and finish", functions)
 	}

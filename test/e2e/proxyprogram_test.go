@@ -55,7 +55,7 @@ func startTLSProxy(t *testing.T, program string, members []string, certs string)
 		}
 	}
 
-	diff := strings.ReplaceAll(string(fromDocs(t, "proxies.md", "diff "+program)), "/etc/ssl/coord", dir)
+	diff := strings.ReplaceAll(string(fromDocs(t, "operate/proxies.md", "diff "+program)), "/etc/ssl/coord", dir)
 	p := startProxy(t, program, members, changesOf(diff))
 	p.awaitReady(t, httpsClient(fleetTLS(certs)))
 	return p
@@ -90,7 +90,7 @@ func startProxy(t *testing.T, program string, members, changes []string) *proxy 
 		changes = append(changes, "bind :8080", "bind "+p.addr)
 	}
 
-	text := string(fromDocs(t, "proxies.md", program, changes...))
+	text := string(fromDocs(t, "operate/proxies.md", program, changes...))
 	for i, member := range members {
 		text = strings.ReplaceAll(text, fmt.Sprintf("10.0.0.%d:7070", i+1), member)
 	}

@@ -91,7 +91,7 @@ func TestNginxFollows(t *testing.T) {
 	dir := t.TempDir()
 	proxy := testenv.FreeAddr(t)
 	at := func(name string) string { return filepath.Join(dir, name) }
-	os.WriteFile(at("tmpl"), fromDocs(t, "discovery.md", "nginx", "http {\n", localNginx(dir), `service "web"`, `service (value "backend") "v1"`), 0o600)
+	os.WriteFile(at("tmpl"), fromDocs(t, "reference/discovery.md", "nginx", "http {\n", localNginx(dir), `service "web"`, `service (value "backend") "v1"`), 0o600)
 	start := func() (p *program, stop func()) {
 		p = run(t, []string{"COORD_ENDPOINTS=http://" + c.members[0].http, "COORD_TIMEOUT=" + slowest.String(), "XDG_CONFIG_HOME=" + dir},
 			binary, "config", "run", "shop", "--template", at("tmpl")+":"+at("conf"), "--reload", "SIGHUP", "--settle", "0",
@@ -144,7 +144,7 @@ func TestPrometheusDiscovers(t *testing.T) {
 	web := testenv.FreeAddr(t)
 	c.backend("web", "a", "visits 42\n", `,"tags":["metrics"],"status":"critical","meta":{"k8s.io/zone":"ä \"1\""}`)
 	file := filepath.Join(dir, "prometheus.yml")
-	os.WriteFile(file, fromDocs(t, "discovery.md", "yaml", "localhost:7070", c.members[0].http, "15s", "200ms",
+	os.WriteFile(file, fromDocs(t, "reference/discovery.md", "yaml", "localhost:7070", c.members[0].http, "15s", "200ms",
 		"scrape_configs:", "global: {scrape_interval: 1s}\nscrape_configs:"), 0o600)
 	prometheus := exec.Command("prometheus", "--config.file", file, "--storage.tsdb.path", dir, "--web.listen-address", web)
 	if err := prometheus.Start(); err != nil {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestManualHasTheSameExceptions(t *testing.T) {
-	page, err := os.ReadFile("../../docs/guide/guarantees.md")
+	page, err := os.ReadFile("../../docs/reference/grants.md")
 	if err != nil {
 		t.Fatal(err)
 	}

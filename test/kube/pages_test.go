@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	chartPage   = "kubernetes.md"
-	plainPage   = "kubernetes-manifests.md"
-	upgradePage = "upgrading.md" // its commands for Kubernetes are for the plain manifests
+	chartPage   = "operate/kubernetes.md"
+	plainPage   = "operate/kubernetes-manifests.md"
+	upgradePage = "reference/compatibility.md" // its commands for Kubernetes are for the plain manifests
 
 	upgrade = "helm -n coord upgrade coord deploy/chart --reset-then-reuse-values --set "
 	inPod   = "kubectl -n coord exec coord-0 -- /coord "

@@ -33,7 +33,7 @@ import (
 
 const (
 	root = "../.."
-	// The platform of docs/guide/install.md.
+	// The platform of docs/operate/releases.md.
 	flags = "-platforms linux/amd64 -version v0.6.0 -image registry.example.com/coord"
 	base  = "coord_0.6.0_linux_amd64"
 )
@@ -133,11 +133,11 @@ func TestRelease(t *testing.T) {
 	t.Run("SBOM", func(t *testing.T) { testSBOM(t, files[base+".spdx.json"], archive["bin/coord"]) })
 	t.Run("site", func(t *testing.T) {
 		site := untar(gunzip(files["coord_0.6.0_manual.tar.gz"]))
-		page := site["coord_0.6.0_manual/install.html"]
+		page := site["coord_0.6.0_manual/guide/install.html"]
 		if !bytes.Contains(page, []byte(signature)) {
 			t.Errorf("the site lacks the page of docs/guide/install.md; it has %q", site.names())
 		}
-		if !bytes.Equal(archive[manualDir+"install.html"], page) || !bytes.Equal(debFiles(files)["usr/"+manualDir+"install.html"], page) {
+		if !bytes.Equal(archive[manualDir+"guide/install.html"], page) || !bytes.Equal(debFiles(files)["usr/"+manualDir+"guide/install.html"], page) {
 			t.Errorf("the archive or the deb lacks the site in %s", manualDir)
 		}
 	})
@@ -171,9 +171,10 @@ Error: failed to verify signature: …
 exit code 1
 ` + "```"
 
-// followManual runs the commands of docs/guide/install.md that verify a release. Then it changes a file, and sees it refused.
+// followManual runs the commands of docs/operate/releases.md that verify a release. Then it changes
+// a file, and sees it refused.
 func followManual(t *testing.T, dir string) {
-	_, page, _ := strings.Cut(string(must(os.ReadFile(root+"/docs/guide/install.md"))), "\n## Download and verify a release\n")
+	_, page, _ := strings.Cut(string(must(os.ReadFile(root+"/docs/operate/releases.md"))), "\n## Download and verify a release\n")
 	page, _, _ = strings.Cut(page, "\n## ")
 	page += tampering
 	var all string

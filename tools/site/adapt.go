@@ -20,8 +20,8 @@ type site struct {
 // source returns the file of a chapter of docs/SUMMARY.md.
 func source(chapter string) string { return path.Join("docs", chapter) }
 
-// place returns the path of a file on the site. Pages outside docs/ get a folder, because SECURITY.md and docs/guide/accounts.md would be
-// one file on macOS and Windows.
+// place returns the path of a file on the site. Pages outside docs/ get a folder, so that none of
+// them can replace a page of docs/.
 func place(file string) string {
 	if inside, ok := strings.CutPrefix(file, "docs/"); ok {
 		return inside

@@ -4,8 +4,8 @@
 
 (() => {
   // A reader who searches for a task wants its guide first. Parts of SUMMARY.md that aren't named here have the weight 1.
-  const partWeights = { Reference: 0.75, 'Exact rules': 0.75, Contribute: 0.45 };
-  const pageWeights = { 'cli.html': 0.65, 'http-reference.html': 0.55, 'project/CHANGELOG.html': 0.35 };
+  const partWeights = { Reference: 0.75, Contribute: 0.45 };
+  const pageWeights = { 'reference/cli.html': 0.65, 'reference/routes.html': 0.55, 'project/CHANGELOG.html': 0.35 };
   const headingBoost = 1.2; // the heading of the section has the word
   const titleBoost = 0.6; // the name of the page, or a heading above the section, has it
   const pairWeight = 0.6; // two words follow each other as in the query

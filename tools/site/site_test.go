@@ -9,20 +9,20 @@ import (
 
 var files = fstest.MapFS{
 	"CHANGELOG.md": {}, "compose.yaml": {}, "bench/README.md": {},
-	"docs/reference/errors.md": {}, "docs/internals/decisions/README.md": {}, "docs/examples/holder.py": {},
+	"docs/faq.md": {}, "docs/internals/decisions/README.md": {}, "docs/examples/holder.py": {},
 }
 
 func TestAdapt(t *testing.T) {
-	s := site{files: files, ref: "v1", pages: map[string]bool{"docs/reference/errors.md": true, "docs/internals/decisions/README.md": true, "CHANGELOG.md": true}}
+	s := site{files: files, ref: "v1", pages: map[string]bool{"docs/faq.md": true, "docs/internals/decisions/README.md": true, "CHANGELOG.md": true}}
 	for _, c := range []struct{ page, text, want string }{
-		{"docs/reference/errors.md", "[x](../CHANGELOG.md#new)", "[x](project/CHANGELOG.md#new)"},
-		{"CHANGELOG.md", "[`x`](docs/reference/errors.md#exit-codes)", "[`x`](../errors.md#exit-codes)"},
-		{"docs/reference/errors.md", "[x](adr) [y](examples/holder.py)", "[x](adr/README.md) [y](examples/holder.py)"},
-		{"docs/reference/errors.md", "### GET /{a}/b/{c}\n", "### GET /{a}/b/\\{c\\}\n"},
-		{"docs/reference/errors.md", "[x](examples)", "[x](" + repository + "/tree/v1/docs/examples)"},
-		{"docs/reference/errors.md", "[x](../bench/README.md#run)", "[x](" + repository + "/blob/v1/bench/README.md#run)"},
-		{"docs/reference/errors.md", "[x](#b) [y](https://example.com/a) [z](missing.md)", "[x](#b) [y](https://example.com/a) [z](missing.md)"},
-		{"docs/reference/errors.md", "`f[x](adr)`\n```sh no-run: why\nf[x](adr)\n```\n[x](adr)", "`f[x](adr)`\n```sh\nf[x](adr)\n```\n[x](adr/README.md)"},
+		{"docs/faq.md", "[x](../CHANGELOG.md#new)", "[x](project/CHANGELOG.md#new)"},
+		{"CHANGELOG.md", "[`x`](docs/faq.md#keys)", "[`x`](../faq.md#keys)"},
+		{"docs/faq.md", "[x](internals/decisions) [y](examples/holder.py)", "[x](internals/decisions/README.md) [y](examples/holder.py)"},
+		{"docs/faq.md", "### GET /{a}/b/{c}\n", "### GET /{a}/b/\\{c\\}\n"},
+		{"docs/faq.md", "[x](examples)", "[x](" + repository + "/tree/v1/docs/examples)"},
+		{"docs/faq.md", "[x](../bench/README.md#run)", "[x](" + repository + "/blob/v1/bench/README.md#run)"},
+		{"docs/faq.md", "[x](#b) [y](https://example.com/a) [z](missing.md)", "[x](#b) [y](https://example.com/a) [z](missing.md)"},
+		{"docs/faq.md", "`f[x](internals/decisions)`\n```sh no-run: why\nf[x](internals/decisions)\n```\n[x](internals/decisions)", "`f[x](internals/decisions)`\n```sh\nf[x](internals/decisions)\n```\n[x](internals/decisions/README.md)"},
 	} {
 		if got := s.adapt(c.page, c.text); got != c.want {
 			t.Errorf("%q in %s becomes %q; want %q", c.text, c.page, got, c.want)

@@ -145,7 +145,7 @@ func report(ctx context.Context, term *election.Term, live *config.Value[setting
 }
 
 // write stands for a write to your database. Unlike this file, a database should refuse a token that is lower than the highest
-// one that it has stored, because a frozen leader may still write after its term. docs/reference/locks.md#fencing has the SQL.
+// one that it has stored, because a frozen leader may still write after its term. docs/guide/locks.md#when-the-holder-only-seems-dead-fencing has the SQL.
 func write(token coord.Token, text string) error {
 	f, err := os.OpenFile(*database, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
 	if err != nil {
