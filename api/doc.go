@@ -18,9 +18,9 @@
 // becomes one op.Op or one read of a view, and its result is written as JSON. Only the state
 // machine decides whether a request may take effect.
 //
-// Guarantees: docs/reference/http.md and the OpenAPI document describe every response; the tests compare
-// them. Every error is a problem document with a known code, an outcome (refused, decided or
-// unknown) and a hint.
+// Guarantees: docs/reference/http.md and the OpenAPI document describe every response; the tests
+// compare them. Every error is a problem document with a known code, an outcome (refused, decided
+// or unknown) and a hint.
 //
 // A handler must read everything from one view, because two views may be different states.
 // Parameters must be read with package bind or the types of package spec: otherwise unknown ones

@@ -16,9 +16,9 @@ import (
 
 const wsDocs = "../docs/reference/websocket.md"
 
-// TestWebSocketDocs runs the conversations of docs/reference/websocket.md, each on its own connection. Lines after → are sent,
-// and the responses must be the lines after ←, where "…" matches any text. Lines after "$ " are run like those of
-// TestTour.
+// TestWebSocketDocs runs the conversations of docs/reference/websocket.md, each on its own
+// connection. Lines after → are sent, and the responses must be the lines after ←, where "…"
+// matches any text. Lines after "$ " are run like those of TestTour.
 func TestWebSocketDocs(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Limits.Bookmark = time.Hour })
 	w := &wsScenario{fixture: f}

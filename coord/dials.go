@@ -14,8 +14,8 @@ import (
 )
 
 // A client's only endpoint may be a load balancer, where each connection can lead to another
-// member. So while attempts are pending there, the client dials it again. docs/clients/failover.md has the
-// rules.
+// member. So while attempts are pending there, the client dials it again. docs/clients/failover.md
+// has the rules.
 
 const (
 	// redialDelay is the time between two such dials. A session on a fast link takes hedgeDelay:

@@ -1,5 +1,6 @@
-// Package coord is the Go client of coord, a coordination service like ZooKeeper. A cluster keeps a small tree of nodes
-// consistent, with sessions, watches and transactions. docs/clients/go.md is a tour.
+// Package coord is the Go client of coord, a coordination service like ZooKeeper. A cluster keeps a
+// small tree of nodes consistent, with sessions, watches and transactions. docs/clients/go.md is a
+// tour.
 //
 // A [Client] reads, writes and watches nodes. [Dial] returns one. A [Session] does the same, and it can also own ephemeral
 // nodes, which are deleted when the session ends. Locks, elections and other recipes are packages below this one. Most of
@@ -46,8 +47,8 @@
 // # Connections
 //
 // The client leaves a member that is silent or confirms no keep-alive. That takes longer while a
-// write is in progress, or if no other member responds; docs/clients/failover.md has the rules and times.
-// TLS settings, proxies and dialers apply both to the WebSocket and to [Ask].
+// write is in progress, or if no other member responds; docs/clients/failover.md has the rules and
+// times. TLS settings, proxies and dialers apply both to the WebSocket and to [Ask].
 //
 // If a member has refused a watch for a second, the client tries all its watches at the others, on a
 // second connection, and moves to one that admits them. It repeats that after pauses that grow to a

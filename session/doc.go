@@ -1,5 +1,9 @@
 // Package session tracks which sessions are alive, for the leader.
 //
+// A session belongs to the cluster, or each restart of a member would cost its clients their locks.
+// Keep-alives aren't in the log, or idle clients would keep the disks busy. So a new leader gives a
+// session more time, but only up to a bound, or a dead client could outlive leader after leader.
+//
 // # Where a session lives
 //
 // The other parts need the private state of their owners, so they are there:

@@ -123,6 +123,7 @@ func PutToken(ctx context.Context, x Request, in *spec.TokenSettings) (*spec.Iss
 	if in.TTL != 0 {
 		out.Expires = op.Time(x.Now().Add(in.TTL).UnixMilli())
 	}
+	// A token is long and random, so a fast hash suffices, unlike for a password.
 	_, err := x.Do(ctx, &op.AddToken{
 		Account: in.Account, Token: op.Token{Name: in.Name, Hash: sha256.Sum256([]byte(out.Token)), Expires: out.Expires},
 	})

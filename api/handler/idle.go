@@ -16,8 +16,9 @@ import (
 	"github.com/coord-kv/coord/watch"
 )
 
-// Idle has the requests that wait at this member for an item of an empty queue. They write nothing, and need no session. One
-// goroutine for each queue watches it, and gives a turn to as many requests as there are items. See docs/internals/decisions/0020-idle-requests-wait-in-memory.md.
+// Idle has the requests that wait at this member for an item of an empty queue. They write nothing,
+// and need no session. One goroutine for each queue watches it, and gives a turn to as many
+// requests as there are items. See docs/internals/decisions/0020-idle-requests-wait-in-memory.md.
 //
 // A request keeps its turn while it stands in the queue's replicated line. Otherwise one item could wake all requests, one after the other.
 //

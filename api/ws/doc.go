@@ -1,6 +1,7 @@
 // Package ws serves WebSocket connections: sessions, reads, writes, watches and recipes, as JSON
-// (docs/reference/websocket.md) or in the binary format of package frame. Package api does what comes before
-// the upgrade: it finds the route, and checks the host, the origin and the client's credentials.
+// (docs/reference/websocket.md) or in the binary format of package frame. Package api does what
+// comes before the upgrade: it finds the route, and checks the host, the origin and the client's
+// credentials.
 //
 // # The parts of a connection
 //

@@ -13,9 +13,10 @@
 //	...
 //	limit := shop.Get().Limit
 //
-// [Bind] reads and checks a configuration, and then follows it. [Set], [Update] and [Rollback] change it. [Get], [At],
-// [History] and [Diff] read it. The same configurations are available with curl below /v1/config, and with the command
-// coord config. See docs/guide/config.md for an introduction.
+// [Bind] reads and checks a configuration, and then follows it. [Set], [Update] and [Rollback]
+// change it. [Get], [At], [History] and [Diff] read it. The same configurations are available with
+// curl below /v1/config, and with the command coord config. See docs/guide/config.md for an
+// introduction.
 //
 // # Guarantees
 //

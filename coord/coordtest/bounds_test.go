@@ -19,7 +19,8 @@ import (
 
 const (
 	boundTTL = 10 * time.Second
-	// electionTime is what the table of docs/guide/guarantees.md calls an election: its timeout, doubled at random, and the votes.
+	// electionTime is what the table of docs/reference/grants.md calls an election: its timeout,
+	// doubled at random, and the votes.
 	electionTime = 3 * time.Second
 )
 
@@ -79,8 +80,9 @@ func inherit(t *testing.T, s *coord.Session) {
 	}
 }
 
-// TestBounds: when a session stalls, another one can acquire everything it held within the time that docs/guide/guarantees.md
-// states, and not before the holder's context has ended. This holds whatever happens to the leader at the same time.
+// TestBounds: when a session stalls, another one can acquire everything it held within the time
+// that docs/reference/grants.md states, and not before the holder's context has ended. This holds
+// whatever happens to the leader at the same time.
 func TestBounds(t *testing.T) {
 	testenv.Long(t)
 	for _, fault := range []string{"", "kill", "pause", "partition"} {

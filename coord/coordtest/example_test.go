@@ -12,7 +12,8 @@ import (
 	"github.com/coord-kv/coord/coord/lock"
 )
 
-// These are the examples of docs/clients/testing.md. They are tests, because a cluster needs a testing.TB.
+// These are the examples of docs/clients/testing.md. They are tests, because a cluster needs a
+// testing.TB.
 
 // publish stands for the code of a program that is tested.
 func publish(ctx context.Context, session *coord.Session, build func(context.Context) []byte) error {

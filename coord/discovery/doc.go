@@ -1,10 +1,11 @@
 // Package discovery has service discovery. Programs register their addresses, and other programs find them by the name
 // of the service.
 //
-// [Keep] keeps an instance registered and runs its health checks; [Register] does so for one session. [Resolve] returns
-// the instances of a service, and [Watch] follows them. A [Balancer] distributes calls among the instances, also as
-// an http.RoundTripper. The same services are available with curl below /v1/services, and with the command coord services.
-// See docs/guide/discovery.md for an introduction.
+// [Keep] keeps an instance registered and runs its health checks; [Register] does so for one
+// session. [Resolve] returns the instances of a service, and [Watch] follows them. A [Balancer]
+// distributes calls among the instances, also as an http.RoundTripper. The same services are
+// available with curl below /v1/services, and with the command coord services. See
+// docs/guide/discovery.md for an introduction.
 //
 // # Guarantees
 //

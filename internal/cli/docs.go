@@ -219,7 +219,7 @@ func (m *markdown) command(c *cobra.Command) {
 	help = programCodes().ReplaceAllString(help, "")
 	m.printf("\n%s\n", fenced(strings.TrimSpace(help)))
 	if page := guides[c.Name()]; page != "" && c.Parent() == c.Root() {
-		m.printf("\nSee also [the guide](../%s.md).\n", page)
+		m.printf("\nSee also [%s](../%[1]s.md).\n", page)
 	}
 	if c.Example != "" {
 		m.printf("\n```sh no-run: example\n%s\n```\n", unindent(c.Example))

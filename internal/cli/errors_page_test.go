@@ -11,7 +11,8 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// TestErrorsPage: docs/reference/errors.md has the exit codes of the help, and the table of package errcode. -update writes it.
+// TestErrorsPage: docs/reference/errors.md has the exit codes of the help, and the table of package
+// errcode. -update writes it.
 func TestErrorsPage(t *testing.T) {
 	const page = "../../docs/reference/errors.md"
 	m := &markdown{}

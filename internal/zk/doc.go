@@ -1,5 +1,6 @@
 // Package zk serves ZooKeeper's wire protocol. The state machine decides like ZooKeeper, so the
-// work here is order, time, limits and access. docs/zookeeper/clients.md describes the port for its users.
+// work here is order, time, limits and access. docs/zookeeper/clients.md describes the port for its
+// users.
 //
 // The rest of ZooKeeper's support is below this package, except its encoding
 // (internal/protocol/jute):

@@ -10,8 +10,8 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// reason is why a connection ends. The protocol can't tell the client, so the reason goes to a metric and to the log.
-// docs/zookeeper/compatibility.md lists the names.
+// reason is why a connection ends. The protocol can't tell the client, so the reason goes to a
+// metric and to the log. docs/zookeeper/compatibility.md lists the names.
 type reason struct {
 	name  string
 	level slog.Level

@@ -14,7 +14,8 @@ import (
 	"github.com/coord-kv/coord/test/testenv"
 )
 
-// TestMessagesNameNoFiles: a user of a package or the image has no docs/. So messages and help texts use manual.Ref.
+// TestMessagesNameNoFiles: a user of a package or the image has no docs/. So messages and help
+// texts use manual.Ref.
 func TestMessagesNameNoFiles(t *testing.T) {
 	t.Parallel()
 	product := regexp.MustCompile(`^` + regexp.QuoteMeta(root) + `/(api|cmd|coord|fsm|internal|op|session|watch)/.*\.go$`)

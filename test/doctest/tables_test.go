@@ -19,8 +19,8 @@ const (
 	metrics         = root + "/docs/reference/metrics.md"
 )
 
-// TestMetricsTable: the table of metrics in docs/reference/metrics.md is up to date. The names come from a file that a test of
-// package api compares with the real metrics.
+// TestMetricsTable: the table of metrics in docs/reference/metrics.md is up to date. The names come
+// from a file that a test of package api compares with the real metrics.
 func TestMetricsTable(t *testing.T) {
 	text, err := os.ReadFile(metrics)
 	if err != nil {

@@ -25,8 +25,8 @@ const (
 // starvation is longer than an election takes.
 const starvation = 4 * time.Second
 
-// TestAddressFaults checks docs/clients/failover.md. Each client, with each form of address, meets each
-// fault of the member that it uses, with and without DNS. The fault never ends.
+// TestAddressFaults checks docs/clients/failover.md. Each client, with each form of address, meets
+// each fault of the member that it uses, with and without DNS. The fault never ends.
 func TestAddressFaults(t *testing.T) {
 	inOwnNetwork(t, func(t *testing.T, dns *nameServer) {
 		scenes := startScenes(t, "frozen", "moved", "cut off", "killed")

@@ -17,8 +17,8 @@ import (
 	"github.com/coord-kv/coord/api/spec"
 )
 
-// kubectl runs the commands of docs/operate/kubernetes-manifests.md without Kubernetes, which test/kube has. A pod is a process, and a volume
-// a directory.
+// kubectl runs the commands of docs/operate/kubernetes-manifests.md without Kubernetes, which
+// test/kube has. A pod is a process, and a volume a directory.
 type kubectl struct {
 	*cluster // with a process for each pod that the page ever has
 	all      map[string]*manifest

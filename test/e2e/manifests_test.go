@@ -233,8 +233,8 @@ func TestKubernetesManifests(t *testing.T) {
 	}
 }
 
-// TestKubernetesPods runs the pods of deploy/kubernetes as processes, with their probes and the ServiceMonitor's scrape,
-// and follows the steps of docs/operate/kubernetes-manifests.md.
+// TestKubernetesPods runs the pods of deploy/kubernetes as processes, with their probes and the
+// ServiceMonitor's scrape, and follows the steps of docs/operate/kubernetes-manifests.md.
 func TestKubernetesPods(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()

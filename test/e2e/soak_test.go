@@ -28,7 +28,8 @@ import (
 
 var soak = flag.Duration("soak", 0, "`duration` of TestSoak, such as 1h")
 
-// TestProcessMetrics: a member exports the series of its process that docs/reference/metrics.md and the dashboards name.
+// TestProcessMetrics: a member exports the series of its process that docs/reference/metrics.md and
+// the dashboards name.
 func TestProcessMetrics(t *testing.T) {
 	testenv.NeedLinux(t, "the series of the process come from /proc")
 	t.Parallel()

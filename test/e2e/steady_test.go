@@ -155,7 +155,7 @@ func (l *steadyLoad) lockNames(from, to int) error {
 	})
 }
 
-// writeWithKeys writes over HTTP, and replaces its lease as docs/guide/retries.md advises.
+// writeWithKeys writes over HTTP, and replaces its lease as docs/reference/retries.md advises.
 func (l *steadyLoad) writeWithKeys(from, to int) error {
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: steadyCallers}}
 	defer client.CloseIdleConnections()

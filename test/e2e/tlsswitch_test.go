@@ -19,7 +19,8 @@ import (
 	"github.com/coord-kv/coord/test/testenv"
 )
 
-// TestSwitchToTLS follows docs/operate/tls.md under load: a plain cluster switches to TLS, and then to another CA.
+// TestSwitchToTLS follows docs/operate/tls.md under load: a plain cluster switches to TLS, and then
+// to another CA.
 func TestSwitchToTLS(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()

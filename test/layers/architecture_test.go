@@ -12,7 +12,8 @@ import (
 
 const architecture = "../../docs/images/packages.svg"
 
-// diagram is the picture of the packages in docs/internals/architecture.md. Its source is docs/images/packages.dot.
+// diagram is the picture of the packages in docs/internals/architecture.md. Its source is
+// docs/images/packages.dot.
 type diagram struct {
 	boxes  map[string][]string // packages of each box, which contains those below them too
 	arrows map[string][]string // boxes that an arrow leads to from each box

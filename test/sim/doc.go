@@ -19,8 +19,9 @@
 // lock for them, hang up, and resume their session elsewhere while that member goes on. A run fails if a checker of test/check finds
 // a violation, and after a panic, an unexpected error, or a lock that no client holds.
 //
-// promises_test.go has a test for each promise of "Slow disks and links" in docs/reference/members.md. handover_test.go has those for bursts, bulk
-// writes and handovers that don't help. Each causes one fault at a time, with the default timeouts. To trace one case:
+// promises_test.go has a test for each promise of "Slow disks and links" in
+// docs/reference/members.md. handover_test.go has those for bursts, bulk writes and handovers that
+// don't help. Each causes one fault at a time, with the default timeouts. To trace one case:
 //
 //	go test ./test/sim -v -run TestPromiseOneSickMember/loss/leader -seed 2 > trace
 //

@@ -14,7 +14,8 @@ import (
 	"github.com/coord-kv/coord/test/workload"
 )
 
-// The scenarios in this file check what docs/reference/members.md promises under "Slow disks and links", with the default options.
+// The scenarios in this file check what docs/reference/members.md promises under "Slow disks and
+// links", with the default options.
 
 // settleTime is how long a cluster may take to get around a sick member.
 const settleTime = 10 * time.Second

@@ -7,7 +7,8 @@
 // It needs git, the Go of .go-version, and mdBook (see tools/site/build); -sign needs cosign 3. The version is the commit's tag, or
 // the value of -version. It uploads no file of the release.
 //
-// docs/operate/releases.md describes the files, and docs/internals/releasing.md has the steps of a release.
+// docs/operate/releases.md describes the files, and docs/internals/releasing.md has the steps of a
+// release.
 //
 // # Tests of a release
 //

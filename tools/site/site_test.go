@@ -30,7 +30,8 @@ func TestAdapt(t *testing.T) {
 	}
 }
 
-// TestPreprocess: a page outside docs/ moves into the site at any depth, and everything else goes back to mdBook unchanged.
+// TestPreprocess: a page outside docs/ moves into the site at any depth, and everything else goes
+// back to mdBook unchanged.
 func TestPreprocess(t *testing.T) {
 	const book = `{"items":["Separator",{"PartTitle":"Start"},{"Chapter":{"path":null,"sub_items":[` +
 		`{"Chapter":{"content":"text","number":[1],"path":"../CHANGELOG.md","sub_items":[]}}]}}]}`

@@ -144,8 +144,9 @@ func report(ctx context.Context, term *election.Term, live *config.Value[setting
 	return nil
 }
 
-// write stands for a write to your database. Unlike this file, a database should refuse a token that is lower than the highest
-// one that it has stored, because a frozen leader may still write after its term. docs/guide/locks.md#when-the-holder-only-seems-dead-fencing has the SQL.
+// write stands for a write to your database. Unlike this file, a database should refuse a token
+// that is lower than the highest one that it has stored, because a frozen leader may still write
+// after its term. docs/guide/locks.md has the SQL.
 func write(token coord.Token, text string) error {
 	f, err := os.OpenFile(*database, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
 	if err != nil {

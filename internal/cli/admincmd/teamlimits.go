@@ -14,7 +14,8 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// The numbers in this file suit a team of about 100 processes. docs/operate/teams.md has them in a table.
+// The numbers in this file suit a team of about 100 processes. docs/operate/teams.md has them in a
+// table.
 
 const mib = 1 << 20
 

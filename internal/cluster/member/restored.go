@@ -15,8 +15,9 @@ import (
 	"github.com/coord-kv/coord/op"
 )
 
-// A restored cluster has a voter for each name of the list before it elects its first leader. Its quorums therefore
-// overlap those of every other cluster with that list; see docs/internals/decisions/0015-a-restored-cluster-has-all-its-voters.md.
+// A restored cluster has a voter for each name of the list before it elects its first leader. Its
+// quorums therefore overlap those of every other cluster with that list; see
+// docs/internals/decisions/0015-a-restored-cluster-has-all-its-voters.md.
 
 // placeholder returns the id of a voter that holds the place of the i-th member of the list until that member starts.
 // No directory has such an id, because randomID returns odd numbers.

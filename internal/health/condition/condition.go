@@ -4,8 +4,8 @@
 // Raising a condition also logs it, so the list and the log can't differ. A plain warning in the log is only for an event
 // that leaves nothing to repair, or whose effect is a condition.
 //
-// To add a condition, describe it in kinds.go, and call [List.Set], or [List.Raise] and [List.Clear]. TestPage says what
-// docs/reference/conditions.md needs.
+// To add a condition, describe it in kinds.go, and call [List.Set], or [List.Raise] and
+// [List.Clear]. TestPage says what docs/reference/conditions.md needs.
 package condition
 
 import (

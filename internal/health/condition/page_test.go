@@ -12,8 +12,9 @@ import (
 
 var update = flag.Bool("update", false, "write the lists of docs/reference/conditions.md again")
 
-// TestPage: docs/reference/conditions.md has a section for each name. Its first paragraph is written by hand, and says when a member
-// reports the condition. The list after it has the kinds of that name. -update writes the lists, and sorts the sections.
+// TestPage: docs/reference/conditions.md has a section for each name. Its first paragraph is
+// written by hand, and says when a member reports the condition. The list after it has the kinds of
+// that name. -update writes the lists, and sorts the sections.
 func TestPage(t *testing.T) {
 	const page = "../../../docs/reference/conditions.md"
 	const begin, end = "-run TestPage -update -->\n", "\n<!-- end -->\n"

@@ -1,5 +1,5 @@
-// Package budget divides the memory of a member. Every default limit that concerns memory is a part of the Budget, and the parts add
-// up to the memory. docs/reference/limits.md has the figures.
+// Package budget divides the memory of a member. Every default limit that concerns memory is a part
+// of the Budget, and the parts add up to the memory. docs/operate/sizing.md has the figures.
 //
 // Each part is counted where it is used: data in fsm, and what clients cause in internal/frontend. Counts are estimates, and
 // explicit options may exceed their parts. So the member also measures its memory, and gives way under [Pressure].

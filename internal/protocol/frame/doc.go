@@ -1,8 +1,10 @@
-// Package frame implements the binary protocol between the Go client and a member. It uses WebSocket messages with the
-// subprotocol coord.v1.bin, and each message has one or more frames. docs/reference/websocket.md describes the order of frames.
+// Package frame implements the binary protocol between the Go client and a member. It uses
+// WebSocket messages with the subprotocol coord.v1.bin, and each message has one or more frames.
+// docs/reference/websocket.md describes the order of frames.
 //
-// The protocol has the requests, sessions and close codes of the JSON form, with the same names, and refuses the same requests. It has
-// no requests for locks, elections and instances, because its clients run these recipes themselves. They wait for their turn with await
+// The protocol has the requests, sessions and close codes of the JSON form, with the same names,
+// and refuses the same requests. It has no requests for locks, elections and instances, because its
+// clients run these recipes themselves. They wait for their turn with await
 // (docs/internals/decisions/0010-an-await-is-a-read-that-waits.md).
 //
 // # Encoding

@@ -1,6 +1,6 @@
 // Package lock has the algorithms of locks, semaphores and elections, which share one wait queue,
-// and of fence registers. Package recipe has the rules that all recipes follow, and docs/guide/locks.md
-// describes locks for their users.
+// and of fence registers. Package recipe has the rules that all recipes follow, and
+// docs/guide/locks.md describes locks for their users.
 //
 // # The nodes
 //

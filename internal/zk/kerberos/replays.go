@@ -16,9 +16,10 @@ const (
 // Replays is the replay cache of RFC 4120, 3.2.3. It keeps each authenticator for one or two generations. The zero value is empty,
 // and it is safe for concurrent use.
 //
-// The cache is in memory. The RFC has a server that has lost its cache refuse all logins for maxSkew, but after each restart that
-// would outlast the sessions of its clients. It also has servers with the same key share one cache; docs/zookeeper/clients.md advises a key
-// for each member instead.
+// The cache is in memory. The RFC has a server that has lost its cache refuse all logins for
+// maxSkew, but after each restart that would outlast the sessions of its clients. It also has
+// servers with the same key share one cache; docs/zookeeper/clients.md advises a key for each
+// member instead.
 type Replays struct {
 	mu       sync.Mutex
 	new, old map[[16]byte]struct{}

@@ -132,7 +132,8 @@ func undoUnderClickHouse(t *testing.T, tool string) {
 		t.Fatalf("after the undo, ClickHouse has refused %d inserts; want at most the one that was under way", n)
 	}
 
-	// The ephemeral nodes of the replicas don't come back, so docs/operate/history.md says to restart such programs.
+	// The ephemeral nodes of the replicas don't come back, so docs/operate/history.md says to
+	// restart such programs.
 	for _, r := range replicas {
 		r.Stop()
 		r.Start()

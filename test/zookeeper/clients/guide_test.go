@@ -14,8 +14,8 @@ import (
 	"github.com/coord-kv/coord/test/zookeeper/servers"
 )
 
-// TestJavaGuide runs the blocks of docs/clients/java.md, on an open cluster, as a team with TLS, and
-// through an outage.
+// TestJavaGuide runs the blocks of docs/clients/java.md, on an open cluster, as a team with TLS,
+// and through an outage.
 func TestJavaGuide(t *testing.T) {
 	if *on != "coord" {
 		t.Skip("ZooKeeper has none of coord's commands")
