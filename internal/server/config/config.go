@@ -207,6 +207,7 @@ func (c *Config) diskOptions() []Option {
 	return []Option{
 		option("space-mark", "free disk space below which writes that add data are refused",
 			size[int64]{&c.SpaceMark, 1 << 20, 1 << 40}),
+		// Without max-data, all members would run out of memory together, and couldn't start again.
 		option("max-data", "size of the data above which writes that add more are refused; the lowest value of all members applies "+
 			"(default: a third of the memory, and less of a memory below 512MiB)",
 			size[int64]{&c.MaxData, 1 << 20, 1 << 40}),
