@@ -21,7 +21,7 @@ func TestPage(t *testing.T) {
 	const path = "../../docs/reference/routes.md"
 	p := &page{answers: map[reflect.Type]bool{}, described: anchors{}, written: map[string]*spec.Info{}}
 	p.survey()
-	p.line("# HTTP routes\n")
+	p.line("# HTTP reference: routes and fields\n")
 	p.line("<!-- written by: go test ./api/spec -run TestPage -update -->\n")
 	p.line("This page has each route of the HTTP (REST) API, as `/openapi.json` of a member has. [The guide](../guide/keys.md) has examples, and")
 	p.line("[the rules](http.md) have the headers. WebSocket requests have the same parameters, also those that are part of the URL here.")

@@ -108,12 +108,21 @@ func (p place) text() string {
 	if p.page == changelogPage {
 		page, p.section = cutRelease(page, p.section)
 	}
-	if p.anchor() == "" {
-		return page
+	if p.anchor() != "" {
+		page, _ = section(page, p.anchor())
 	}
+	return withFolders(page, path.Dir(p.page))
+}
 
-	text, _ := section(page, p.anchor())
-	return text
+var linkInFolder = lazy.Regexp(`\]\(([\w-]+\.md)`)
+
+// withFolders names the folder in links that stay in it. Otherwise a reader who passes such a link
+// to the command could get the page with that name in another folder.
+func withFolders(text, folder string) string {
+	if folder == "." {
+		return text
+	}
+	return linkInFolder().ReplaceAllString(text, "](../"+folder+"/$1")
 }
 
 const changelogPage = "changelog"

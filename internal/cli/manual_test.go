@@ -2,6 +2,7 @@ package cli
 
 import (
 	"io/fs"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -24,7 +25,7 @@ func TestManualPages(t *testing.T) {
 		printed[strings.TrimSpace(execute(t.Context(), "", "manual", m[1]).out)] = true
 	}
 	for _, file := range append(files, "faq.md", "coming-from.md") {
-		if !printed[withoutMarks(readDocs(t, file))] {
+		if !printed[withoutMarks(withFolders(readDocs(t, file), path.Dir(file)))] {
 			t.Errorf("no name in the list of coord manual prints %s", file)
 		}
 	}
@@ -35,7 +36,7 @@ func TestManualPages(t *testing.T) {
 func TestManualFolders(t *testing.T) {
 	for args, want := range map[string]place{
 		"locks":                         {page: "guide/locks"},
-		"old/locks.md":                 {page: "guide/locks"},
+		"./locks.md":                    {page: "guide/locks"},
 		"reference/locks":               {page: "reference/locks"},
 		"reference locks":               {page: "reference/locks"},
 		`..\Reference\Locks.md`:         {page: "reference/locks"},
@@ -50,6 +51,12 @@ func TestManualFolders(t *testing.T) {
 		}
 	}
 
+	for _, name := range []string{"../internals/testing.md", "refrence/locks", "operate/clients"} {
+		if text, err := readManual([]string{name}); err == nil {
+			t.Errorf("coord manual %s prints %.40q; want an error", name, text)
+		}
+	}
+
 	r := execute(t.Context(), "", "manual", "clients")
 	if !strings.Contains(r.out, "\n  python ") || strings.Contains(r.out, "\n  locks ") {
 		t.Errorf("coord manual clients gives %+v; want the list of that folder alone", r)
@@ -57,6 +64,60 @@ func TestManualFolders(t *testing.T) {
 	r = execute(t.Context(), "", "manual", "locks", "nothing")
 	if !strings.Contains(r.err, "guide/locks has take-turns") || !strings.Contains(r.err, "reference/locks has ") {
 		t.Errorf("coord manual locks nothing gives %+v; want the sections of both pages", r)
+	}
+}
+
+// TestManualLinks: each link in a printed page prints the page that it leads to.
+func TestManualLinks(t *testing.T) {
+	link := regexp.MustCompile(`\]\(([\w./-]+)\.md`)
+	for _, p := range manualPages() {
+		for _, m := range link.FindAllStringSubmatch(place{page: p.path}.text(), -1) {
+			want := path.Join(path.Dir(p.path), m[1])
+			if got := pagesNamed(m[1] + ".md"); p.path != changelogPage && readPage(want) != "" && !slices.Equal(got, []string{want}) {
+				t.Errorf("the link to %s.md in %s selects %q; want %s", m[1], p.path, got, want)
+			}
+		}
+	}
+}
+
+// TestManualNamesThatAreGone: the names in the messages and files of release 0.11 lead to their
+// text, either at once or through the search.
+func TestManualNamesThatAreGone(t *testing.T) {
+	for args, want := range map[string]string{
+		"access-rules":                     "access",
+		"api-rules":                        "reference/http",
+		"api-rules watches":                "reference/watches",
+		"app-config":                       "config",
+		"app-config-rules":                 "reference/config",
+		"backup when-the-majority-is-lost": "recovery when-the-majority-is-lost",
+		"concepts":                         "nodes",
+		"configuration":                    "options",
+		"discovery-rules":                  "reference/discovery",
+		"getting-started":                  "tutorial",
+		"go-client":                        "go",
+		"http-reference":                   "routes",
+		"library-rules":                    "libraries",
+		"lock-rules":                       "reference/locks",
+		"lock-rules transfers":             "reference/elections transfers",
+		"node-frameworks":                  "node",
+		"other-languages":                  "http",
+		"outside-resources":                "reference/locks",
+		"python-asyncio":                   "python-frameworks",
+		"queue-rules":                      "reference/queues",
+		"recipes":                          "overview which-recipe",
+		"security":                         "accounts",
+		"staying-current":                  "watches",
+		"test-your-program":                "testing",
+		"upgrading":                        "operations upgrade",
+		"zookeeper-locks":                  "reference/locks curator-and-kazoo",
+		"zookeeper-move-rules":             "zookeeper/move",
+	} {
+		r := execute(t.Context(), "", strings.Fields("manual "+args)...)
+		page, _ := readManual(strings.Fields(want)[:1])
+		printed := r.code == 0 && strings.Contains(page, strings.TrimSpace(r.out))
+		if !printed && !strings.Contains(r.err, "\n  coord manual "+want) {
+			t.Errorf("coord manual %s gives %.60q and %s; want %s", args, r.out, r.err, want)
+		}
 	}
 }
 
@@ -92,12 +153,12 @@ func TestManualArguments(t *testing.T) {
 // that only one title has.
 func TestManualTitles(t *testing.T) {
 	for title, name := range map[string]string{
-		"Watches":                      "watches",
-		"Errors-and-exit-codes":        "errors",
-		"http routes create operation": "routes create-operation",
-		"commands#global-flags":        "cli global-flags",
-		"lock":                         "locks",
-		"Sessions and time":            "sessions", // without its topics
+		"Watches":                         "watches",
+		"Errors-and-exit-codes":           "errors",
+		"http reference create operation": "routes create-operation",
+		"commands#global-flags":           "cli global-flags",
+		"lock":                            "locks",
+		"Sessions and time":               "sessions", // without its topics
 		"Locks: mutex, read-write lock, semaphore, fencing": "locks",
 		"semaphore":                            "locks",
 		"Reference of locks":                   "reference/locks",

@@ -45,16 +45,18 @@ var manualPages = sync.OnceValue(func() (pages []manualPage) {
 })
 
 // pagesNamed returns the paths of the pages with a name, the likeliest first. The name may be the
-// path or URL of a file. Its folder counts only if that folder has such a page.
+// path or URL of a file. Then its folder must fit, or a link to another page would print this one.
 func pagesNamed(name string) (paths []string) {
-	name = "/" + pagePath(name)
+	folder, base := path.Split(pagePath(name))
+	hasFolder := !slices.Contains([]string{".", "..", "docs"}, path.Base(folder))
 	for _, p := range manualPages() {
 		switch {
-		case strings.HasSuffix(name, "/"+p.path):
+		case strings.HasSuffix("/"+folder+base, "/"+p.path):
 			return []string{p.path}
-		case p.name == path.Base(name):
+		case hasFolder:
+		case p.name == base:
 			paths = slices.Insert(paths, 0, p.path)
-		case path.Base(p.path) == path.Base(name):
+		case path.Base(p.path) == base:
 			paths = append(paths, p.path)
 		}
 	}
@@ -69,7 +71,7 @@ func pagePath(file string) string {
 
 // pagesInFolder returns no page if the name isn't that of a folder.
 func pagesInFolder(name string) []manualPage {
-	folder := strings.TrimPrefix(path.Clean(pagePath(name)), "docs/") + "/"
+	folder := strings.TrimPrefix(path.Clean(strings.ToLower(name)), "docs/") + "/"
 	return slices.DeleteFunc(slices.Clone(manualPages()), func(p manualPage) bool { return !strings.HasPrefix(p.path, folder) })
 }
 

@@ -51,7 +51,8 @@ func TestPagesNamedElsewhere(t *testing.T) {
 	named := regexp.MustCompile(`(?:"([A-Z][\w ]*)\\?" in )?\b(docs/[\w/-]+\.md(?:#[\w-]+)?)`)
 	found := 0
 	for _, file := range sourceFiles(t) {
-		if filepath.Ext(file) == ".md" {
+		isShipped := strings.HasPrefix(filepath.ToSlash(file), root+"/clients/") // so it links by URL
+		if filepath.Ext(file) == ".md" && !isShipped {
 			continue
 		}
 		text := readPage(t, file)

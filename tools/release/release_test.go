@@ -133,11 +133,11 @@ func TestRelease(t *testing.T) {
 	t.Run("SBOM", func(t *testing.T) { testSBOM(t, files[base+".spdx.json"], archive["bin/coord"]) })
 	t.Run("site", func(t *testing.T) {
 		site := untar(gunzip(files["coord_0.6.0_manual.tar.gz"]))
-		page := site["coord_0.6.0_manual/guide/install.html"]
+		page := site["coord_0.6.0_manual/operate/releases.html"]
 		if !bytes.Contains(page, []byte(signature)) {
-			t.Errorf("the site lacks the page of docs/guide/install.md; it has %q", site.names())
+			t.Errorf("the site lacks the page of docs/operate/releases.md; it has %q", site.names())
 		}
-		if !bytes.Equal(archive[manualDir+"guide/install.html"], page) || !bytes.Equal(debFiles(files)["usr/"+manualDir+"guide/install.html"], page) {
+		if !bytes.Equal(archive[manualDir+"operate/releases.html"], page) || !bytes.Equal(debFiles(files)["usr/"+manualDir+"operate/releases.html"], page) {
 			t.Errorf("the archive or the deb lacks the site in %s", manualDir)
 		}
 	})

@@ -64,7 +64,7 @@ var (
 	PeerTooOld = define(Kind{
 		ID: "peer-too-old", Name: "peer-link", Severity: Warning, Problem: "a peer is too old",
 		Repair: "upgrade NAME too; if the old members are the majority, stop them all first. " +
-			"To avoid that outage, go back, and upgrade one release at a time. See " + manual.Ref("docs/guide/operations.md#upgrade-a-cluster"),
+			"To avoid that outage, go back, and upgrade one release at a time. See " + manual.Ref("docs/reference/compatibility.md#skipping-a-release"),
 	})
 	PeerNoReconnect = define(Kind{
 		ID: "peer-no-reconnect", Name: "peer-link", Severity: Warning, Problem: "new connections to a peer fail, so the next restart would separate the members",
