@@ -20,8 +20,8 @@ type manualPage struct {
 	title string // may list topics after a colon, as in "Locks: mutex"
 }
 
-// contentsEntry matches the title of a part, or the link to a page.
-var contentsEntry = lazy.Regexp(`(?m)^# (.+)$|\[(.+)\]\((.+)\.md\)$`)
+// contentsEntry matches the title of a part, or the link to one of its pages.
+var contentsEntry = lazy.Regexp(`(?m)^# (.+)$|^- \[(.+)\]\((.+)\.md\)$`)
 
 // manualPages has the pages that are in the program. The guide is first, so it gets a name that the
 // reference has too. Callers share the result, and must not change it.

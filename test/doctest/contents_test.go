@@ -15,7 +15,7 @@ func TestContents(t *testing.T) {
 		contents := readPage(t, root+"/docs/"+list)
 		for _, page := range pages(t, pattern...) {
 			name := strings.TrimPrefix(inDocs(page), "internals/decisions/")
-			if n := strings.Count(contents, "]("+name+")"); n != 1 && name != "SUMMARY.md" && name != "README.md" {
+			if n := strings.Count(contents, "]("+name+")"); n != 1 && inDocs(page) != list {
 				t.Errorf("docs/%s lists %s %d times", list, name, n)
 			}
 		}
