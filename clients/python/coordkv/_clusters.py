@@ -1,6 +1,7 @@
 """Keeps a client from using endpoints of two clusters, where a lock would have a holder in each.
 
-No id is kept, because a running client must follow a restore. docs/clients/failover.md has the rule.
+No id is kept, because a running client must follow a restore. docs/clients/failover.md has the
+rule.
 """
 
 from __future__ import annotations
